@@ -20,7 +20,7 @@ use kogge_flux_instances::children;
 use kogge_flux_sources::source::time_until_fetch;
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
-use kogge_owners::{lineage::release_of, owner::is_owner};
+use kogge_owners::{kinds::is_kogges, lineage::release_of, owner::is_owner};
 use kogge_sync::inventory::{Id, refers_to};
 
 use super::{
@@ -238,8 +238,10 @@ impl KustomizationController {
             }
             let has: Vec<&InventoryEntry> = match self.contents(kustomization, &other).await {
                 Contents::Rendered(rendered) => {
-                    if !rendered.iter().any(|it| is_owner(&ObjectKey::of(&it.value))) {
-                        elsewhere.rendered.insert(key.clone());
+                    if self.revision_for(&other) == self.revision_for(kustomization) {
+                        elsewhere
+                            .rendered
+                            .extend(namespaces(&rendered).map(|all| (key.clone(), all)));
                     }
                     departed.into_iter().filter(|it| renders(&rendered, it)).collect()
                 }
@@ -254,11 +256,15 @@ impl KustomizationController {
         is_owner(key) && self.hub.cache.value(key).is_some_and(|it| is_parent(&self.hub, &it))
     }
 
+    /// The stages of two owners may give them different revisions of one source.
+    fn revision_for(&self, reader: &Kustomization) -> Option<String> {
+        self.files(reader).ok().map(|source| source.artifact.revision)
+    }
+
+    /// A suspended Kustomization counts too, since it applies its objects when it is resumed.
     async fn contents(&self, kustomization: &Kustomization, other: &Kustomization) -> Contents {
         let key = source_of(other);
-        let applies = !other.spec.suspend
-            && unsupported(other).blocking.is_empty()
-            && self.may_use_source(other);
+        let applies = unsupported(other).blocking.is_empty() && self.may_use_source(other);
         let source = self.files(other).ok();
         // A Kustomization that waits for an object does not have it in its inventory yet.
         let ready = find_condition(&other.status.conditions, condition::READY);
@@ -274,6 +280,21 @@ impl KustomizationController {
         }
         self.build(other, source).await.map_or(Contents::Owned, Contents::Rendered)
     }
+}
+
+/// The namespaces of rendered objects. `None` if one of them is an owner, whose objects may be anywhere.
+fn namespaces(rendered: &[RenderedObject]) -> Option<BTreeSet<String>> {
+    let keys: Vec<ObjectKey> = rendered.iter().map(|object| ObjectKey::of(&object.value)).collect();
+    if keys.iter().any(is_owner) {
+        return None;
+    }
+    let placed = keys.into_iter().filter(|key| !is_kogges(key) && !key.is_namespace());
+    let mut all: BTreeSet<String> = placed.map(|key| key.namespace).collect();
+    // An object that names no namespace may be of a kind that has one.
+    if all.contains("") {
+        all.insert("default".to_owned());
+    }
+    Some(all)
 }
 
 /// Whether the inventory of `other` equals its render, while objects leave `it`.

@@ -22,8 +22,9 @@ pub(super) struct Elsewhere {
     pub found: BTreeMap<String, ObjectKey>,
     /// The ids of the objects that a HelmRelease has too, or that another owner waits for.
     pub released: BTreeSet<String>,
-    /// The Kustomizations whose next objects were rendered, and that write no further owners.
-    pub rendered: BTreeSet<ObjectKey>,
+    /// The Kustomizations that were rendered with the same revision and write no further owners, each with the
+    /// namespaces of its objects.
+    pub rendered: BTreeMap<ObjectKey, BTreeSet<String>>,
 }
 
 /// The step that carries out the fate of an object that left Git.

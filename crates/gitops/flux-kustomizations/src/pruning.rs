@@ -24,7 +24,7 @@ use kogge_sync::{
     gate::Deletion,
     inventory::Id,
     order,
-    removal::{Candidate, Cause, Fate, Removal, Wait},
+    removal::{Candidate, Cause, Fate, Removal},
 };
 use serde_json::{Value, json};
 
@@ -140,8 +140,8 @@ impl KustomizationController {
         to.load(entries.iter().filter_map(inventory::key).collect()).await?;
         let elsewhere = self.elsewhere(me, to, kustomization, entries).await;
         for other in &mut facts.others {
-            if other.wait == Wait::Bounded && elsewhere.rendered.contains(&other.key) {
-                other.wait = Wait::OnlyData;
+            if let Some(namespaces) = elsewhere.rendered.get(&other.key) {
+                other.renders_in(namespaces);
             }
         }
         let own = entries.iter().filter_map(|entry| {

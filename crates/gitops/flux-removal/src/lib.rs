@@ -2,11 +2,12 @@
 //! a HelmRelease no longer has, and orders the end of a deleted one.
 //!
 //! Reading order: `request` (when the change began, and why) with `labels`, `others` (what
-//! else it has changed) with `releases`, `fates` (the call of the decision), `left` (the data that stays),
+//! else it has changed) with `releases` and `commits`, `fates` (the call of the decision), `left` (the data that stays),
 //! and `applied` (the record that other removals read). A deleted owner then waits for its `dependents`,
 //! for the users of its names in `dns`, and last for the `ending` of its objects.
 
 pub mod applied;
+mod commits;
 mod dependents;
 mod dns;
 mod ending;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{self, whole_seconds},
@@ -22,6 +23,7 @@ use kogge_placement::instances::obstacle;
 use kogge_sync::removal::{LONGEST_WAIT, OtherOwner, Progress, Wait};
 
 use super::{
+    commits::Source,
     releases,
     request::{edited_at, maker},
 };
@@ -40,7 +42,9 @@ fn others_at(hub: &Context, owner: &Owner, place: &Place) -> Vec<Owner> {
 }
 
 pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<OtherOwner> {
-    let search = Search { hub, owner, request };
+    let sources = upwards(hub, owner).filter_map(|above| above.source());
+    let sources = sources.map(|key| Source::find(&hub.cache, key)).collect();
+    let search = Search { hub, owner, request, sources };
     let mut all = Vec::new();
     if owner.place != Place::Hub {
         for other in others_at(hub, owner, &owner.place).iter().filter(|it| search.counts(it)) {
@@ -68,11 +72,18 @@ pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<O
     all
 }
 
+/// An owner, its parent or writer, and theirs.
+fn upwards(hub: &Context, owner: &Owner) -> impl Iterator<Item = Owner> {
+    std::iter::successors(Some(owner.clone()), |below| maker(hub, below)).take(MAX_DEPTH)
+}
+
 struct Search<'a> {
     hub: &'a Context,
     /// The owner that removes objects.
     owner: &'a Owner,
     request: &'a OpenRequest,
+    /// The sources from which a commit can have brought the request.
+    sources: Vec<Source>,
 }
 
 impl Search<'_> {
@@ -82,41 +93,47 @@ impl Search<'_> {
 
     /// An owner that applies objects itself.
     fn running(&self, other: &Owner) -> OtherOwner {
-        let since = Some(self.request.time);
-        let applied = other.status.applied.clone().unwrap_or_default();
+        let source = other.source().map(|key| Source::find(&self.hub.cache, key));
         let is_writer = self.request.writers.contains(&named(&other.key));
         let is_pending = !other.has_run() || self.is_behind(other);
+        let unfetched = source.as_ref().filter(|source| {
+            !self.is_foreign(other) && self.sources.iter().any(|own| source.lacks_commit_of(own))
+        });
         // A user suspends a writer in order to delete one of its children by hand.
         let is_behind = if is_writer {
             is_pending && !other.spec.suspend
         } else {
-            is_pending || self.awaits_stage(other)
+            is_pending || unfetched.is_some() || self.awaits_stage(other)
         };
-        let progress = if !other.has_run() {
-            Progress::NeverRan
-        } else if applied.first_time >= since {
-            Progress::New
-        } else if is_behind {
-            Progress::Behind
-        } else if applied.change_time >= since {
-            Progress::Changed
+        let wait = if is_pending && self.will_run(other) {
+            Wait::Bounded
+        } else if is_behind && !other.spec.suspend && unfetched.is_some_and(|it| it.will_fetch) {
+            Wait::OnlyData
         } else {
-            Progress::Unchanged
+            Wait::No
         };
         let objects = other.objects().filter(|key| !is_kogges(key));
-        let is_awaited = is_pending && self.will_run(other);
-        // A commit may move a PVC to an owner that has no object in its namespace yet, and break its build.
-        let has_just_failed = is_awaited
-            && other.unready_since() >= Some(whole_seconds(self.request.time))
-            && !reason::is_wait(other.ready_reason());
+        let mut namespaces: BTreeSet<String> = objects.map(|key| key.namespace).collect();
+        // A commit may move a PVC to an owner that has no object in its namespace yet.
+        let target = other.target_namespace();
+        let may_have_got_it = is_behind && self.can_be_in_request(other);
+        namespaces.extend(target.filter(|_| may_have_got_it).map(str::to_owned));
         OtherOwner {
             key: other.key.clone(),
-            progress,
-            wait: if is_awaited { Wait::Bounded } else { Wait::No },
-            namespaces: objects.map(|key| key.namespace).collect(),
-            may_be_anywhere: has_just_failed || other.objects().any(|key| is_owner(&key)),
+            progress: progress(other, self.arrival_at(source.as_ref()), is_behind),
+            wait,
+            namespaces,
+            may_be_anywhere: may_have_got_it && target.is_none()
+                || other.objects().any(|key| is_owner(&key)),
             is_writer,
         }
+    }
+
+    /// The time at which the request has reached the reader of a source, which may fetch a commit earlier.
+    fn arrival_at(&self, source: Option<&Source>) -> Timestamp {
+        let time = self.request.time;
+        let earlier = self.sources.iter().filter_map(|own| source?.fetched_commit_of(own, time));
+        earlier.fold(time, Timestamp::min)
     }
 
     /// Whether an owner has a commit, a chart or a spec that it has not applied.
@@ -167,17 +184,14 @@ impl Search<'_> {
     /// Whether one commit or one person can have changed both owners. Otherwise each failing owner of a
     /// cluster would delay the removals of all teams.
     fn can_be_in_request(&self, other: &Owner) -> bool {
-        let lineage = |owner: &Owner| {
-            let upwards = std::iter::successors(Some(owner.clone()), |it| maker(self.hub, it));
-            upwards.take(MAX_DEPTH).collect::<Vec<_>>()
-        };
-        let own: BTreeSet<ObjectKey> =
-            lineage(self.owner).iter().filter_map(Owner::source).collect();
-        let is_common = |above: &Owner| {
+        let is_common = |above: Owner| {
+            let source = above.source().map(|key| Source::find(&self.hub.cache, key));
             self.request.writers.contains(&named(&above.key))
-                || above.source().is_some_and(|source| own.contains(&source))
+                || source.is_some_and(|theirs| {
+                    self.sources.iter().any(|own| own.shares_commits(&theirs))
+                })
         };
-        !self.is_foreign(other) && lineage(other).iter().any(is_common)
+        !self.is_foreign(other) && upwards(self.hub, other).any(is_common)
     }
 
     /// Whether an owner belongs to another tenant.
@@ -273,6 +287,22 @@ impl Search<'_> {
         let is_tainted =
             || fleet.instance_policy(parent).is_some_and(|it| obstacle(&it, cluster).is_some());
         fleet.staged(parent, cluster).is_some_and(|it| it.wait.is_some()) || is_new && is_tainted()
+    }
+}
+
+/// The state of an owner, compared with the time of a request.
+fn progress(other: &Owner, since: Timestamp, is_behind: bool) -> Progress {
+    let applied = other.status.applied.clone().unwrap_or_default();
+    if !other.has_run() {
+        Progress::NeverRan
+    } else if applied.first_time >= Some(since) {
+        Progress::New
+    } else if is_behind {
+        Progress::Behind
+    } else if applied.change_time >= Some(since) {
+        Progress::Changed
+    } else {
+        Progress::Unchanged
     }
 }
 

@@ -76,10 +76,24 @@ pub struct OtherOwner {
     pub wait: Wait,
     /// The namespaces of its objects. An empty name stands for objects without a namespace.
     pub namespaces: BTreeSet<String>,
-    /// Its next objects may be in any namespace: it writes further owners, or has failed at this request.
+    /// Its next objects may be in any namespace: it writes further owners, or has yet to apply a commit
+    /// that nobody could render.
     pub may_be_anywhere: bool,
     /// It has written the removed owner, directly or through others.
     pub is_writer: bool,
+}
+
+impl OtherOwner {
+    /// Records the namespaces of the objects that the owner renders with the commit of the request.
+    pub fn renders_in(&mut self, namespaces: &BTreeSet<String>) {
+        if self.wait == Wait::Bounded {
+            self.wait = Wait::OnlyData;
+        }
+        if self.progress == Progress::Behind {
+            self.may_be_anywhere = false;
+            self.namespaces.extend(namespaces.iter().cloned());
+        }
+    }
 }
 
 /// The state of another owner, compared with the time of the request.
@@ -100,7 +114,7 @@ pub enum Progress {
 pub enum Wait {
     /// The owner has run, is suspended, or was broken before the request.
     No,
-    /// Its next objects are known, so only data has to wait for its run.
+    /// Only data waits: the owner's next objects are known, or its source has yet to fetch the commit.
     OnlyData,
     Bounded,
     /// It replaces a deleted owner, but its stage or a taint keeps it off the cluster. The clock does not

@@ -28,6 +28,7 @@ mod removals;
 mod rest;
 mod scale;
 mod shop;
+mod stuck_owners;
 mod takeovers;
 mod tally;
 mod tenants;

@@ -1,0 +1,87 @@
+//! A commit moves a PVC to a Kustomization that cannot apply it yet, and has no object in its namespace.
+
+use kogge_rig::instances::{claim, config_map, kustomization, namespace, policy};
+
+use crate::shop::Shop;
+
+fn far() -> String {
+    namespace("far") + &config_map("far", "far", 1)
+}
+
+fn rest() -> String {
+    config_map("default", "db", 1)
+}
+
+fn data() -> String {
+    claim("default", "data")
+}
+
+/// Runs a case as templates and as instances. `far` reads the GitRepository `source`. Of the two for the
+/// same URL, `slow` fetches every five minutes.
+fn both_ways(source: &str, case: impl Fn(&Shop)) {
+    for has_instances in [false, true] {
+        let shop = Shop::with(&[("db", rest() + &data()), ("far", far())]);
+        shop.hub.apply(shop.repository.source("kogge-system", "slow", "5m"));
+        for (name, source) in [("db", "shop"), ("far", source)] {
+            let placed = if has_instances { policy(name, "", "") } else { String::new() };
+            shop.hub.apply(placed + &kustomization(name, source, name, ""));
+        }
+        shop.cluster.shows("get pvc", "data");
+        shop.cluster.shows("get configmaps -n far", "far");
+        shop.rig.pass_seconds(20);
+        case(&shop);
+    }
+}
+
+fn set_suspended(shop: &Shop, is_suspended: bool) {
+    let patch = format!(r#"{{"spec": {{"suspend": {is_suspended}}}}}"#);
+    shop.hub.patch("kustomization far -n kogge-system", &patch);
+    shop.rig.pass_seconds(5);
+}
+
+/// Commits the move, and checks that the PVC is the same one after `repair`, and has its next owner.
+#[track_caller]
+fn check_move(shop: &Shop, fault: &str, repair: impl Fn()) {
+    let before = shop.uid("pvc data");
+    shop.repository.commit(&[("db/all.yaml", rest()), ("far/all.yaml", far() + &data() + fault)]);
+    shop.rig.pass_seconds(60);
+    assert_eq!(shop.uid("pvc data"), before);
+    repair();
+    shop.rig.pass_seconds(30);
+    assert_eq!(shop.uid("pvc data"), before);
+    shop.commit("far", &far());
+    shop.rig.pass_seconds(330);
+    shop.cluster.wait_gone("get pvc data");
+}
+
+#[test]
+fn data_waits_for_another_source_of_the_same_repository() {
+    both_ways("slow", |shop| check_move(shop, "", || shop.rig.pass_seconds(300)));
+}
+
+#[test]
+fn data_passes_to_a_suspended_owner() {
+    both_ways("shop", |shop| {
+        set_suspended(shop, true);
+        check_move(shop, "", || set_suspended(shop, false));
+    });
+}
+
+#[test]
+fn data_stays_for_an_owner_that_was_broken_before() {
+    let typo = "---\nkind: [typo";
+    both_ways("shop", |shop| {
+        shop.commit("far", &(far() + typo));
+        shop.rig.pass_seconds(30);
+        check_move(shop, typo, || shop.commit("far", &(far() + &data())));
+    });
+}
+
+#[test]
+fn suspended_owner_keeps_no_data_that_it_does_not_render() {
+    both_ways("shop", |shop| {
+        set_suspended(shop, true);
+        shop.commit("db", &rest());
+        shop.cluster.wait_gone("get pvc data");
+    });
+}

@@ -5,7 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_flux_core::context::Context;
 use kogge_flux_removal as removal;
 use kogge_model::ObjectKey;
-use kogge_owners::{kinds, lineage::key_on, owner::Owner};
+use kogge_owners::{
+    kinds,
+    lineage::{key_on, release_of},
+    owner::Owner,
+};
 use kogge_sync::{
     data,
     removal::{Cause, OtherOwner, Planned, Progress, Removal, Wait, plan},
@@ -125,14 +129,17 @@ fn by_owner<'a>(
 }
 
 /// Takes the objects that would stay out of the present version of each release for the fleet.
+/// `reinstalled` has the releases that get another name or chart.
 pub(super) fn for_fleet(
     hubs: [&Context; 2],
+    reinstalled: &BTreeSet<ObjectKey>,
     releases: &mut [(Value, [Objects; 2])],
 ) -> Vec<(ObjectKey, ObjectKey, Planned)> {
     let changed =
-        releases.iter().filter(|(_, [_, new])| !new.is_empty()).map(|(release, [old, new])| {
-            let progress = if old.is_empty() { Progress::New } else { Progress::Changed };
-            other(&ObjectKey::of(release), progress, new.keys())
+        releases.iter().filter(|(_, [_, new])| !new.is_empty()).map(|(release, [_, new])| {
+            let key = ObjectKey::of(release);
+            let exists = hubs[0].cache.get(&key).is_some();
+            other(&key, if exists { Progress::Changed } else { Progress::New }, new.keys())
         });
     let changed: Vec<OtherOwner> = changed.collect();
     let affected = changed.iter().map(|other| other.key.clone()).collect();
@@ -143,11 +150,17 @@ pub(super) fn for_fleet(
             let home = &other.key.namespace;
             other.key != me && (*home == me.namespace || !hubs[1].tenants.is_tenant(home))
         };
-        let others = changed.iter().filter(counts).cloned().collect();
+        let writer = release_of(release);
+        let marked = |other: &OtherOwner| OtherOwner {
+            is_writer: writer.as_ref() == Some(&other.key),
+            ..other.clone()
+        };
+        let others = changed.iter().filter(counts).map(marked).collect();
+        let cause = if reinstalled.contains(&me) { Cause::Reinstall } else { Cause::Person };
         let removed: Vec<&Value> =
             old.iter().filter(|(key, _)| !new.contains_key(key)).map(|(_, it)| it).collect();
         let all: Vec<&Value> = old.values().collect();
-        let removal = Removal { others, ..Removal::default() };
+        let removal = Removal { cause, others, ..Removal::default() };
         let decided = fates(hubs[0], &removal, &affected, &removed, &all);
         for (key, fate) in decided.into_iter().filter(|(_, fate)| !fate.deletes()) {
             old.remove(&key);

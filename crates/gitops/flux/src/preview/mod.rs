@@ -23,7 +23,7 @@ use std::{
 
 use kogge_api::{
     ObjectMeta,
-    flux::HelmRelease,
+    flux::{HelmRelease, KustomizationSpec},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE},
 };
 use kogge_client::{Apply, DeleteOptions, Error};
@@ -34,7 +34,7 @@ use kogge_flux_core::{
     parents::is_parent,
 };
 use kogge_flux_instances::is_taken_over;
-use kogge_flux_kustomizations::{Obstacle, restore};
+use kogge_flux_kustomizations::{Obstacle, deletes_objects, restore};
 use kogge_flux_releases::source_of;
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
@@ -160,6 +160,7 @@ impl Preview {
         let all =
             sides.iter().flat_map(|it| it.hub.cache.all(HELM_RELEASE.group, HELM_RELEASE.name));
         let keys: BTreeSet<ObjectKey> = all.map(|(key, _)| key).collect();
+        let mut reinstalled = BTreeSet::new();
         for key in keys.into_iter().filter(|it| !sides[1].hub.is_left_to_clusters(it)) {
             let versions = sides.each_ref().map(|side| {
                 let runs = |it: &Value| Place::of(it) == Place::Hub && !is_parent(&side.hub, it);
@@ -182,7 +183,10 @@ impl Preview {
                 continue;
             }
             let versions = versions.each_ref().map(Option::as_ref);
-            self.obstacles.extend(reinstall(versions).map(|it| (origin.clone(), it)));
+            if let Some(warning) = reinstall(versions) {
+                reinstalled.insert(origin.owner.clone());
+                self.obstacles.push((origin.clone(), warning));
+            }
             match renderer.render(versions, &nothing, "").await {
                 Ok([old, new]) if old == new => {}
                 Ok(objects) => self.releases.push((last, objects)),
@@ -195,9 +199,8 @@ impl Preview {
         for (_, [old, new]) in &mut self.releases {
             old.retain(|key, _| new.contains_key(key) || !planned.contains(key));
         }
-        for (owner, key, fate) in
-            fates::for_fleet(sides.each_ref().map(|it| &*it.hub), &mut self.releases)
-        {
+        let hubs = sides.each_ref().map(|side| &*side.hub);
+        for (owner, key, fate) in fates::for_fleet(hubs, &reinstalled, &mut self.releases) {
             let origin = Origin { owner: owner.clone(), root: owner, cluster: String::new() };
             self.add_warning(&origin, &key, &fate);
         }
@@ -333,10 +336,13 @@ fn news(failures: [Option<Obstacle>; 2], versions: Versions) -> Option<Obstacle>
 }
 
 /// Whether an owner deletes any object that it no longer has.
-fn prunes(origin: &Origin, sides: [&Expanded; 2]) -> bool {
+fn prunes(origin: &Origin, [new, old]: [&Expanded; 2]) -> bool {
     let key = key_on(&origin.cluster, &origin.owner);
-    let owner = sides.iter().find_map(|side| side.owners.get(&key));
-    HELM_RELEASE.matches(&key) || owner.is_none_or(|it| it.manifest["spec"]["prune"] == true)
+    let spec = |side: &Expanded| {
+        KustomizationSpec::deserialize(&side.owners.get(&key)?.manifest["spec"]).ok()
+    };
+    let when_deleted = || spec(old).is_none_or(|last| deletes_objects(&last));
+    HELM_RELEASE.matches(&key) || spec(new).map_or_else(when_deleted, |next| next.prune)
 }
 
 /// Writes the changes of a release to a hub's copy, with the release's rights. Fields that the change

@@ -1,7 +1,8 @@
 //! Finds code that searches kogge's own messages.
 //!
 //! Such code changes its behaviour when somebody rewords a sentence. A phrase counts as kogge's own if
-//! other code of the product writes it. The output of other programs may be searched.
+//! other code of the product writes it. The output of other programs may be searched. A search for the value of a
+//! variable, such as the name of an object, is not found.
 
 use std::collections::{BTreeMap, BTreeSet};
 

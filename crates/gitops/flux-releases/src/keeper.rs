@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use kogge_api::{condition::whole_seconds, reason};
 use kogge_client::Error;
 use kogge_engine::events::Event;
-use kogge_flux_core::rules::ownership::named;
+use kogge_flux_core::{destination::Destination, rules::ownership::named};
 use kogge_flux_removal::{self as removal, request};
 use kogge_model::{
     ObjectKey, object,
-    well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
+    well_known::{CONFLICT_RESOLUTION, HELM_HOOK, HELM_REVISION_PREFIX},
 };
 use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Stored, Target, helm::Shared};
@@ -206,9 +206,20 @@ pub(super) async fn fates(
     let fates = removal::fates(to, facts, &live, |candidate, live| {
         let created = object::text(live, "/metadata/creationTimestamp").parse().ok();
         candidate.is_wanted = others.contains(&Id::of(live).to_string());
-        candidate.is_older_than_failure = failed.is_none() || created < failed;
+        candidate.is_older_than_failure =
+            failed.is_none() || created < failed || may_have_overwritten(to, live);
     });
     Ok(live.iter().map(ObjectKey::of).zip(fates.await).collect())
+}
+
+/// A new template may have taken older objects over on its clusters, whose age the hub does not know.
+fn may_have_overwritten(to: &Destination, live: &Value) -> bool {
+    let by_policy = || {
+        let binding = to.hub.cache.binding(&ObjectKey::of(live));
+        binding.is_some_and(|stored| stored.spec.conflict_resolution == "Overwrite")
+    };
+    let asks = object::annotation(live, CONFLICT_RESOLUTION) == Some("overwrite");
+    !to.is_remote() && (asks || by_policy())
 }
 
 fn is_hook_or_revision(live: &Value) -> bool {

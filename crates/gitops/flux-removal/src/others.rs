@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{self, whole_seconds},
-    flux::OpenRequest,
+    flux::{InstanceStage, OpenRequest},
     reason,
 };
 use kogge_flux_core::{
@@ -99,24 +99,28 @@ impl Search<'_> {
         let unfetched = source.as_ref().filter(|source| {
             !self.is_foreign(other) && self.sources.iter().any(|own| source.lacks_commit_of(own))
         });
+        let awaits_stage = self.awaits_stage(other);
+        let is_unstaged = !awaits_stage && self.is_pinned_before_request(other);
         // A user suspends a writer in order to delete one of its children by hand.
         let is_behind = if is_writer {
             is_pending && !other.spec.suspend
         } else {
-            is_pending || unfetched.is_some() || self.awaits_stage(other)
+            is_pending || unfetched.is_some() || awaits_stage || is_unstaged
         };
+        // A commit may move a PVC to an owner that has no object in its namespace yet.
+        let may_have_got_it = is_behind && self.can_be_in_request(other);
+        let is_on_its_way = is_unstaged || unfetched.is_some_and(|source| source.will_fetch);
         let wait = if is_pending && self.will_run(other) {
             Wait::Bounded
-        } else if is_behind && !other.spec.suspend && unfetched.is_some_and(|it| it.will_fetch) {
+        } else if may_have_got_it && is_on_its_way && !other.spec.suspend {
             Wait::OnlyData
         } else {
             Wait::No
         };
         let objects = other.objects().filter(|key| !is_kogges(key));
         let mut namespaces: BTreeSet<String> = objects.map(|key| key.namespace).collect();
-        // A commit may move a PVC to an owner that has no object in its namespace yet.
-        let target = other.target_namespace();
-        let may_have_got_it = is_behind && self.can_be_in_request(other);
+        // A chart may name any namespace, whereas that of a Kustomization overrides all others.
+        let target = other.target_namespace().filter(|_| !other.is_release());
         namespaces.extend(target.filter(|_| may_have_got_it).map(str::to_owned));
         OtherOwner {
             key: other.key.clone(),
@@ -157,6 +161,19 @@ impl Search<'_> {
     fn awaits_stage(&self, other: &Owner) -> bool {
         let parent = lineage::parent_of(&other.stored).and_then(|key| self.hub.cache.value(&key));
         parent.is_some_and(|parent| self.is_kept_off(&parent, false))
+    }
+
+    /// Whether a rollout pins an instance to older artifacts than the request's. It notices a commit only a
+    /// moment after the owners without a rollout have applied it.
+    fn is_pinned_before_request(&self, other: &Owner) -> bool {
+        let cache = &self.hub.cache;
+        let Some(mut stage) = InstanceStage::of_metadata(&other.metadata) else { return false };
+        let time = self.request.time;
+        // The time of a chart has whole seconds.
+        let is_older = |built: Timestamp| built < time && built != whole_seconds(time);
+        stage.sources.retain(|_, pinned| pinned.last_update_time.is_none_or(is_older));
+        stages::has_newer_artifact(cache, &stage.sources)
+            || !stage.sources.is_empty() && releases::awaits_build(cache, &other.stored)
     }
 
     /// Whether a pending owner is about to run, or has failed at this very request and may be mended.

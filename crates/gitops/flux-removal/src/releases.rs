@@ -61,7 +61,18 @@ pub fn repository_of(
     chart: &ObjectKey,
     release: &HelmRelease,
 ) -> Option<(ObjectKey, bool)> {
-    let stored = cache.value(chart).filter(|_| pinned(chart, &release.metadata).is_none())?;
+    build_of(cache, chart).filter(|_| pinned(chart, &release.metadata).is_none())
+}
+
+/// Whether the HelmChart of a release has yet to read the newest commit.
+pub(super) fn awaits_build(cache: &Cache, stored: &Value) -> bool {
+    let release = HelmRelease::deserialize(stored).ok();
+    let build = release.and_then(|release| build_of(cache, &chart_of(&release)?));
+    build.is_some_and(|(_, is_built)| !is_built)
+}
+
+fn build_of(cache: &Cache, chart: &ObjectKey) -> Option<(ObjectKey, bool)> {
+    let stored = cache.value(chart)?;
     let key = git_source(&stored)?;
     let newest = &cache.value(&key)?["status"]["artifact"]["revision"];
     let is_built = stored["status"]["observedSourceArtifactRevision"] == *newest;

@@ -1,6 +1,9 @@
 //! A commit moves a PVC to a Kustomization that cannot apply it yet, and has no object in its namespace.
 
-use kogge_rig::instances::{claim, config_map, kustomization, namespace, policy};
+use kogge_rig::{
+    Rig,
+    instances::{claim, config_map, kustomization, namespace, policy},
+};
 
 use crate::shop::Shop;
 
@@ -84,4 +87,21 @@ fn suspended_owner_keeps_no_data_that_it_does_not_render() {
         shop.commit("db", &rest());
         shop.cluster.wait_gone("get pvc data");
     });
+}
+
+#[test]
+fn data_stays_for_an_owner_whose_rollout_has_yet_to_bring_the_commit() {
+    for first_stage in ["", "{name: before, targetCluster: {clusterNames: [member2]}, soak: 2m}, "]
+    {
+        let shop = Shop::on(Rig::up(2), &[("db", rest() + &data()), ("far", far())]);
+        shop.add("db", "");
+        shop.add("far", "");
+        shop.hub.apply(format!(
+            "{{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {{name: far}}, spec: {{
+              resourceSelectors: [{{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: far}}],
+              stages: [{first_stage}{{name: all}}]}}}}"
+        ));
+        shop.rig.pass_seconds(200);
+        check_move(&shop, "", || shop.rig.pass_seconds(120));
+    }
 }

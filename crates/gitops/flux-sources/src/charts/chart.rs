@@ -138,7 +138,7 @@ impl Charts {
 
     /// Builds a HelmChart that is not stored, and checks no signature. With `public`, the chart comes
     /// from this HelmRepository, with the rights of an anonymous tenant.
-    pub async fn preview(&self, chart: Value, public: Option<Value>) -> Result<Vec<u8>, String> {
+    pub async fn preview(&self, chart: Value, public: Option<Value>) -> Result<Built, String> {
         let built = self.blocking(move |charts| {
             let unsupported = Unsupported::of(CHART, &chart["spec"]);
             let typed = serde_json::from_value(chart.clone()).unwrap_or_default();
@@ -162,7 +162,7 @@ impl Charts {
             pulled.map_err(|it| Failure::of_chart(&it))
         });
         let built = built.await.map_err(|it| it.message)?;
-        built.map(|it| it.archive).ok_or_else(|| "the chart was not built".to_owned())
+        built.ok_or_else(|| "the chart was not built".to_owned())
     }
 
     fn read_archive(&self, key: &ObjectKey, artifact: &Artifact) -> Option<Vec<u8>> {

@@ -82,12 +82,16 @@ pub(super) fn on_cluster(
     let mut planned = Vec::new();
     let mut affected = BTreeSet::new();
     for key in new.owners.keys() {
-        let has_run = Owner::find(&hubs[0].cache, key).is_some_and(|stored| stored.has_run());
+        let stored = Owner::find(&hubs[0].cache, key);
+        let has_run = stored.as_ref().is_some_and(Owner::has_run);
+        let is_stuck =
+            stored.is_some_and(|stored| stored.spec.suspend || stored.unready_since().is_some());
         let [had, has] = [&before, &after].map(|all| all.get(key).unwrap_or(&none));
         let is_added = !has_run && !old.owners.contains_key(key);
         let progress = match had == has {
             _ if is_added => Progress::New,
             _ if !has_run => Progress::NeverRan,
+            true if is_stuck => Progress::Behind,
             true => Progress::Unchanged,
             false => Progress::Changed,
         };
@@ -102,8 +106,13 @@ pub(super) fn on_cluster(
         let writers: BTreeSet<&ObjectKey> =
             old.owners.get(&owner).iter().flat_map(|it| &it.writers).collect();
         let others = planned.iter().filter(|other| other.key != owner);
-        let others =
-            others.map(|it| OtherOwner { is_writer: writers.contains(&it.key), ..it.clone() });
+        let source_of = |key: &ObjectKey| Owner::find(&hubs[0].cache, key)?.source();
+        let source = source_of(&owner);
+        let others = others.map(|other| OtherOwner {
+            is_writer: writers.contains(&other.key),
+            may_be_anywhere: other.progress == Progress::Behind && source_of(&other.key) == source,
+            ..other.clone()
+        });
         // A deleted owner is a person's request, or has got an approval.
         let labels = Owner::find(&hubs[1].cache, &owner)
             .filter(|_| new.owners.contains_key(&owner))

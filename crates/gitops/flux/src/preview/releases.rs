@@ -302,8 +302,11 @@ async fn archive(side: &Side, input: &Input, is_public: bool) -> Result<Vec<u8>,
     if let Some((chart, artifact)) = input.pinned.as_ref().filter(|_| !is_public) {
         return Ok(side.stored_charts.archive(chart, artifact).await?);
     }
-    if let Some(chart) = input.chart.clone() {
-        return side.charts.preview(chart, is_public.then(|| input.source_object.clone())).await;
+    if let Some(chart) = &input.chart {
+        let public = is_public.then(|| input.source_object.clone());
+        let built = side.charts.preview(chart.clone(), public).await?;
+        let kept = if is_public { None } else { kept_archive(side, chart, &built.version).await };
+        return Ok(kept.unwrap_or(built.archive));
     }
     let reader = &input.template.release.metadata;
     let files = SourceFiles::for_reader(&side.hub.cache, &input.source, reader);
@@ -311,6 +314,18 @@ async fn archive(side: &Side, input: &Input, is_public: bool) -> Result<Vec<u8>,
     let git = side.git.clone();
     let packed = tokio::task::spawn_blocking(move || files.archive(&git)).await;
     packed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
+}
+
+/// The hub builds a chart again only for another version, however its templates change in Git.
+async fn kept_archive(side: &Side, chart: &Value, version: &str) -> Option<Vec<u8>> {
+    let key = ObjectKey::of(chart);
+    let stored = side.hub.cache.value(&key)?;
+    let artifact = Artifact::deserialize(&stored["status"]["artifact"]).ok()?;
+    let is_same = |field: &&str| stored["spec"][field] == chart["spec"][field];
+    if artifact.revision != version || !["chart", "sourceRef"].iter().all(is_same) {
+        return None;
+    }
+    side.stored_charts.archive(&key, &artifact).await.ok()
 }
 
 /// Gives `new` the values of `first` where two renders of one input differ.

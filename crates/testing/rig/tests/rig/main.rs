@@ -24,6 +24,7 @@ mod moves;
 mod objects;
 mod on_call;
 mod planned_removals;
+mod release_removals;
 mod removals;
 mod rest;
 mod scale;

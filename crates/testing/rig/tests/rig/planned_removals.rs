@@ -1,18 +1,11 @@
 //! A plan lists each deletion of data that can follow its merge.
 
-use kogge_rig::{
-    Repository,
-    instances::{claim, config_map, kustomization, namespace, policy},
-};
-use kogge_testkit::kubectl::helm_or_skip;
+use kogge_rig::instances::{claim, config_map, kustomization, namespace, policy};
 
-use crate::{
-    mixed_histories::host::{Host, Way},
-    shop::Shop,
-};
+use crate::shop::Shop;
 
-const DELETED: &str = "delete persistentvolumeclaim/data";
-const LEFT: &str = "persistentvolumeclaim/data -n default stays without an owner";
+pub const DELETED: &str = "delete persistentvolumeclaim/data";
+pub const LEFT: &str = "persistentvolumeclaim/data -n default stays without an owner";
 const MAY_STAY: &str = "persistentvolumeclaim/data -n default may stay";
 
 fn without_data() -> String {
@@ -106,48 +99,4 @@ fn deletion_policy_of_a_dropped_kustomization_counts() {
     assert!(plan.contains(DELETED), "{plan}");
     shop.repository.merge();
     shop.cluster.wait_gone("get pvc data");
-}
-
-/// A release for the fleet, of a chart that has its PVC if the value `data` is true.
-fn release(name: &str, namespace: &str, more: &str) -> String {
-    format!(
-        "---
-apiVersion: helm.toolkit.fluxcd.io/v2
-kind: HelmRelease
-metadata: {{name: {name}, namespace: kogge-system}}
-spec: {{interval: 10m, targetNamespace: {namespace}, install: {{disableWait: true}}, {more},
-  chart: {{spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: shop}}}}}}}}
-"
-    )
-}
-
-#[test]
-fn releases_for_the_fleet_are_planned_with_their_cause_and_their_neighbours() {
-    if helm_or_skip().is_none() {
-        return;
-    }
-    let host = Host::start(Way::Helm);
-    let hub = host.hub();
-    let data = claim("{{ .Release.Namespace }}", "{{ .Release.Name }}");
-    let repository = Repository::with(&[
-        ("chart/Chart.yaml", "{apiVersion: v2, name: chart, version: 1.0.0}".to_owned()),
-        ("chart/templates/data.yaml", format!("{{{{ if .Values.data }}}}\n{data}{{{{ end }}}}\n")),
-    ]);
-    let db = |more| release("db", "default", more);
-    let far = |more| release("far", "far", more);
-    hub.apply(namespace("far") + &repository.source("kogge-system", "shop", "10m"));
-    hub.apply(db("releaseName: data, values: {data: true}") + &far("values: {data: false}"));
-    host.cluster(0).shows("get pvc", "data");
-    hub.shows("get helmrelease far -n kogge-system", "True");
-    let plan = |manifests: String| {
-        let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
-        std::fs::write(&file, manifests).unwrap();
-        hub.kogge(format!("plan -f {}", file.path().display())).ok()
-    };
-
-    let renamed = plan(db("releaseName: next, values: {data: true}"));
-    assert!(renamed.contains(LEFT) && !renamed.contains(DELETED), "{renamed}");
-    let dropped =
-        plan(db("releaseName: data, values: {data: false}") + &far("values: {data: true}"));
-    assert!(dropped.contains(DELETED), "{dropped}");
 }

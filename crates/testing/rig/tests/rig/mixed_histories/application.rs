@@ -100,11 +100,16 @@ pub fn has(cluster: &Api, kind: &str, name: &str) -> bool {
 pub fn sample(cluster: &Api) -> Sample {
     let listed: Value = serde_json::from_str(&cluster.get("pods -n bank -o json")).unwrap();
     let pods = object::items(&listed, "/items");
-    // A cluster that has left the fleet keeps a database that is no longer kogge's, also after a new join.
+    // A cluster that has left the fleet keeps objects that are no longer kogge's, also after a new join.
     let is_released = |pod: &Value| {
-        let database = || cluster.find(&ObjectKey::new("apps", "StatefulSet", NAMESPACE, "db"));
-        object::name(pod) == "db-0"
-            && database().is_some_and(|it| object::label(&it, MANAGED_LABEL).is_none())
+        let owner = match object::name(pod) {
+            "db-0" => ObjectKey::new("apps", "StatefulSet", NAMESPACE, "db"),
+            name if name.starts_with("billing") => {
+                ObjectKey::new("batch", "CronJob", NAMESPACE, "billing")
+            }
+            _ => return false,
+        };
+        cluster.find(&owner).is_some_and(|found| object::label(&found, MANAGED_LABEL).is_none())
     };
     let has_pods = pods.iter().any(|pod| {
         pod["status"]["phase"] == "Running"
@@ -125,6 +130,6 @@ pub fn sample(cluster: &Api) -> Sample {
         missing: ["Service", "ConfigMap", "Secret"]
             .into_iter()
             .find(|it| has_pods && !has(cluster, it, "api")),
-        runs: pods.iter().filter_map(run).collect(),
+        runs: pods.iter().filter(|pod| !is_released(pod)).filter_map(run).collect(),
     }
 }

@@ -24,7 +24,7 @@ pub enum Excuse {
     Move,
     /// A plan has omitted a part, or a change had no plan.
     Unplanned,
-    /// The agent was away when the freeze began, and gets the templates from that time later.
+    /// The agent was away or paused when the freeze began, and applies the templates from that time later.
     Backlog(usize),
     /// The hub has lost a cluster that kept running.
     Lost,
@@ -126,7 +126,7 @@ impl Excuses {
                 self.begin(Excuse::Lost);
                 self.begin(Excuse::Rejoin(at));
             }
-            Step::FreezeOrThaw(at) if world.is(State::Stopped(at)) => {
+            Step::FreezeOrThaw(at) if Excuse::Backlog(at).goes_on(world) => {
                 self.begin(Excuse::Backlog(at));
             }
             _ => {}

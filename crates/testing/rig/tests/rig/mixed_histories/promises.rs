@@ -289,7 +289,7 @@ impl Promises {
         }
         self.check_restores(world);
         if was_rolled_back && world.is_rolled_back() {
-            self.check_undo();
+            self.check_undo(world.way);
         }
         self.check_template(world);
     }
@@ -311,12 +311,14 @@ impl Promises {
         }
     }
 
-    fn check_undo(&mut self) {
+    fn check_undo(&mut self, way: Way) {
+        // The rollout selects no HelmRelease, and with charts one of them has the track.
+        let staged = if way == Way::Rig { &[TRACK, WEB][..] } else { &[WEB] };
         for (at, cluster) in CLUSTERS.into_iter().enumerate() {
             if self.tally.excuse(UNDONE, self.excuses.has(Excuse::Rejoin(at))) {
                 continue;
             }
-            for name in [TRACK, WEB] {
+            for &name in staged {
                 let version = self.last[at].get(name).map_or(0, |it| it.version);
                 self.tally.expect(UNDONE, version <= self.approved, || {
                     format!("{name} on {cluster} has version {version}")

@@ -425,7 +425,10 @@ impl World {
         let patch = json!({"metadata": {"annotations": {"kogge.dev/sim-fault": fault}}});
         let cluster = self.host.cluster(at);
         for pod in census::list(&cluster, "pods") {
-            if matches!(object::label(&pod, "app"), Some("web" | "worker" | SITE | KIOSK)) {
+            // `kogge up` waits a minute for its own sample, which would delay a restart.
+            let is_sample = object::namespace(&pod) == "my-project";
+            let app = object::label(&pod, "app").filter(|_| !is_sample);
+            if matches!(app, Some("web" | "worker" | SITE | KIOSK)) {
                 // The pod may have ended meanwhile.
                 drop(cluster.merge(&ObjectKey::of(&pod), None, &patch));
             }

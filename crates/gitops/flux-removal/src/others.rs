@@ -100,16 +100,16 @@ impl Search<'_> {
             !self.is_foreign(other) && self.sources.iter().any(|own| source.lacks_commit_of(own))
         });
         let awaits_stage = self.awaits_stage(other);
-        let is_unstaged = !awaits_stage && self.is_pinned_before_request(other);
+        let is_pinned = !awaits_stage && self.is_pinned_before_request(other);
         // A user suspends a writer in order to delete one of its children by hand.
         let is_behind = if is_writer {
             is_pending && !other.spec.suspend
         } else {
-            is_pending || unfetched.is_some() || awaits_stage || is_unstaged
+            is_pending || unfetched.is_some() || awaits_stage || is_pinned
         };
         // A commit may move a PVC to an owner that has no object in its namespace yet.
         let may_have_got_it = is_behind && self.can_be_in_request(other);
-        let is_on_its_way = is_unstaged || unfetched.is_some_and(|source| source.will_fetch);
+        let is_on_its_way = is_pinned || unfetched.is_some_and(|source| source.will_fetch);
         let wait = if is_pending && self.will_run(other) {
             Wait::Bounded
         } else if may_have_got_it && is_on_its_way && !other.spec.suspend {

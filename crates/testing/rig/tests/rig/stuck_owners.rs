@@ -19,8 +19,8 @@ fn data() -> String {
     claim("default", "data")
 }
 
-/// Runs a case as templates and as instances. `far` reads the GitRepository `source`. Of the two for the
-/// same URL, `slow` fetches every five minutes.
+/// Runs a case as templates and as instances. `far` reads the GitRepository `source`. The one named `slow` has
+/// the same URL as `shop`, and fetches every five minutes.
 fn both_ways(source: &str, case: impl Fn(&Shop)) {
     for has_instances in [false, true] {
         let shop = Shop::with(&[("db", rest() + &data()), ("far", far())]);

@@ -204,8 +204,8 @@ impl World {
             Step::AddOrRemoveStages => self.add_or_remove(State::Staged),
             Step::AddOrRemoveNodeAutoscaler => self.add_or_remove(State::NodesScaled),
             Step::FreezeOrThaw(at) => self.freeze_or_thaw(at),
-            Step::CordonOrUncordon(at) => self.maintain(at, State::Cordoned(at)),
-            Step::DrainOrUncordon(at) => self.maintain(at, State::Drained(at)),
+            Step::CordonOrUncordon(at) => return self.maintain(at, State::Cordoned(at)),
+            Step::DrainOrUncordon(at) => return self.maintain(at, State::Drained(at)),
             Step::StopOrStartAgent(_) if self.is(State::Unwired) => return Outcome::skipped(),
             Step::StopOrStartAgent(at) => {
                 let stops = self.toggle(State::Stopped(at));
@@ -505,7 +505,7 @@ impl World {
         }
     }
 
-    fn maintain(&mut self, at: usize, state: State) {
+    fn maintain(&mut self, at: usize, state: State) -> Outcome {
         self.toggle(state);
         let step = if self.is(State::Drained(at)) {
             maintenance::Step::Drain { is_forced: false }
@@ -517,7 +517,15 @@ impl World {
         let key = CLUSTER.key("", CLUSTERS[at]);
         let stored: Cluster = read(&self.host.hub().find(&key).unwrap()).unwrap();
         let taints = step.taints(maintenance::Step::Uncordon.taints(stored.spec.taints));
-        self.host.hub().merge(&key, None, &json!({"spec": {"taints": taints}})).unwrap();
+        match self.host.hub().merge(&key, None, &json!({"spec": {"taints": taints}})) {
+            Ok(_) => Outcome::default(),
+            // After a restore, the hub refuses to drain a cluster that may be ahead of it.
+            Err(refusal) if refusal.contains("a drain cannot begin") => {
+                self.toggle(state);
+                Outcome::skipped()
+            }
+            Err(error) => panic!("{error}"),
+        }
     }
 
     /// The new Cluster has no freeze, no pause and no taint.

@@ -1,7 +1,7 @@
 //! The clock of the rig's hub, agents and clusters.
 
 use std::{
-    cell::Cell,
+    cell::{Cell, OnceCell},
     sync::{Arc, OnceLock},
     thread,
     time::Duration,
@@ -10,7 +10,7 @@ use std::{
 use jiff::Timestamp;
 use kogge_testkit::VirtualTime;
 use tokio::{
-    runtime::Builder,
+    runtime::{Builder, Handle},
     sync::mpsc,
     time::{Instant, advance},
 };
@@ -25,10 +25,14 @@ struct Start {
 }
 
 thread_local!(static START: Cell<Option<Start>> = const { Cell::new(None) });
+thread_local!(static RUNTIME: OnceCell<Handle> = const { OnceCell::new() });
 
 /// The date on the rig of this thread.
 pub fn now() -> Timestamp {
-    START.get().map_or(FIXED_START, |it| it.date + it.moment.elapsed())
+    // A plan runs as blocking work in a runtime of its own, whose clock is the real one.
+    let runtime = RUNTIME.with(|runtime| runtime.get().cloned());
+    let _entered = runtime.as_ref().map(Handle::enter);
+    START.get().map_or(FIXED_START, |start| start.date + start.moment.elapsed())
 }
 
 /// Starts a paused runtime. [`now`] follows it on this thread, and on its threads for blocking work.
@@ -36,10 +40,10 @@ pub fn start(date: Timestamp) -> VirtualTime {
     let start = Arc::new(OnceLock::new());
     let shared = start.clone();
     let mut builder = Builder::new_current_thread();
-    builder
-        .enable_all()
-        .start_paused(true)
-        .on_thread_start(move || START.set(shared.get().copied()));
+    builder.enable_all().start_paused(true).on_thread_start(move || {
+        START.set(shared.get().copied());
+        RUNTIME.with(|runtime| drop(runtime.set(Handle::current())));
+    });
     let time = VirtualTime::new(builder.build().unwrap());
     START.set(Some(*start.get_or_init(|| Start { date, moment: time.now() })));
     time.runtime().spawn(unblock_timers());

@@ -1,6 +1,6 @@
 //! Fetches another revision than that of a GitRepository's spec, for a plan.
 
-use kogge_api::flux::{GitObserved, GitRepository};
+use kogge_api::flux::{Artifact, GitObserved, GitRepository};
 use kogge_flux_core::artifacts::git::Git;
 use kogge_git::{Access, Credentials, FetchError, Reference};
 use kogge_model::ObjectKey;
@@ -43,6 +43,8 @@ impl SourceController {
         let fetched = fetched.await.map_err(|it| it.to_string())?.map_err(|it| it.message)?;
         Ok(fetched.map(|Fetched { artifact, verified, .. }| {
             let mode = verified.and_then(|(mode, _)| mode);
+            // With the time of the last real commit, all that has happened since would count as part of the plan.
+            let artifact = Artifact { last_update_time: Some((self.hub.now)()), ..artifact };
             let status = json!({"artifact": artifact, "sourceVerificationMode": mode});
             (artifact.revision, status)
         }))

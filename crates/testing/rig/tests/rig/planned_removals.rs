@@ -44,7 +44,8 @@ fn check(next: &str, is_deleted: bool) {
         assert_eq!(shown, [is_deleted, !is_deleted, false], "instances: {has_instances}\n{plan}");
         shop.repository.merge();
         shop.rig.pass_seconds(60);
-        assert_eq!(shop.cluster.get("pvc -o name").is_empty(), is_deleted);
+        let events = shop.hub.get("events -A");
+        assert_eq!(shop.cluster.get("pvc -o name").is_empty(), is_deleted, "{events}");
     }
 }
 
@@ -61,6 +62,19 @@ fn changed_neighbour_keeps_the_data() {
 #[test]
 fn neighbour_that_leaves_the_namespace_keeps_no_data() {
     check(&(namespace("far") + &config_map("far", "far", 1)), true);
+}
+
+#[test]
+fn owner_that_came_after_the_last_commit_is_no_part_of_the_planned_one() {
+    let shop = shop(false);
+    shop.commit("later", &config_map("default", "later", 1));
+    shop.rig.pass_seconds(20);
+    shop.hub.apply(kustomization("later", "shop", "later", ""));
+    shop.shows_ready("later", "ReconciliationSucceeded");
+    shop.rig.pass_seconds(5);
+    shop.repository.propose(&[("db/all.yaml", without_data())]);
+    let plan = shop.hub.kogge("plan --from next").ok();
+    assert!(plan.contains(DELETED) && !plan.contains(MAY_STAY), "{plan}");
 }
 
 #[test]

@@ -1,16 +1,17 @@
 //! Compares sources. Several GitRepositories may follow one branch, and each fetches a commit at its own time.
 
+use http::Uri;
 use jiff::Timestamp;
 use kogge_api::{flux::Artifact, kind::GIT_REPOSITORY};
 use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// A source, with the facts of a GitRepository.
 pub(super) struct Source {
     key: ObjectKey,
-    /// The URL and `spec.ref`. `None` for other kinds.
+    /// The repository and the ref. `None` for other kinds.
     follows: Option<(String, Value)>,
     artifact: Option<Artifact>,
     /// It is neither suspended nor failing.
@@ -20,10 +21,8 @@ pub(super) struct Source {
 impl Source {
     pub fn find(cache: &Cache, key: ObjectKey) -> Self {
         let stored = cache.unmanaged(&key).unwrap_or_default();
-        let url = object::text(&stored, "/spec/url").trim_end_matches('/').trim_end_matches(".git");
-        let is_git = GIT_REPOSITORY.matches(&key) && !url.is_empty();
         Self {
-            follows: is_git.then(|| (url.to_owned(), stored["spec"]["ref"].clone())),
+            follows: followed(&stored).filter(|_| GIT_REPOSITORY.matches(&key)),
             artifact: Artifact::deserialize(&stored["status"]["artifact"]).ok(),
             will_fetch: object::is_ready(&stored) && stored["spec"]["suspend"] != true,
             key,
@@ -54,5 +53,40 @@ impl Source {
 
     fn fetched_at(&self) -> Option<Timestamp> {
         self.artifact.as_ref()?.last_update_time
+    }
+}
+
+/// One spelling for the repository and the ref of a GitRepository. `flux bootstrap` writes an SSH address,
+/// and people often add a second source with HTTPS.
+fn followed(source: &Value) -> Option<(String, Value)> {
+    let url = source["spec"]["url"].as_str()?.to_lowercase();
+    let url = url.trim_end_matches('/').trim_end_matches(".git");
+    let host_and_path = |uri: Uri| Some(format!("{}{}", uri.host()?, uri.path()));
+    let repository = url.parse().ok().and_then(host_and_path).unwrap_or_else(|| url.to_owned());
+    let reference = &source["spec"]["ref"];
+    let branch = object::text(reference, "/name").strip_prefix("refs/heads/");
+    Some((repository, branch.map_or_else(|| reference.clone(), |name| json!({"branch": name}))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(url: &str, reference: &Value) -> Option<(String, Value)> {
+        followed(&json!({"spec": {"url": url, "ref": reference}}))
+    }
+
+    #[test]
+    fn spellings_of_one_branch_are_equal() {
+        let main = json!({"branch": "main"});
+        let plain = of("https://git.example/team/shop", &main);
+        assert_eq!(of("ssh://git@git.example:2222/Team/shop.git", &main), plain);
+        assert_eq!(
+            of("https://git.example/team/shop/", &json!({"name": "refs/heads/main"})),
+            plain
+        );
+        assert_ne!(of("https://git.example/team/other", &main), plain);
+        assert_ne!(of("https://git.example/team/shop", &json!({"branch": "next"})), plain);
+        assert_ne!(of("file:///one", &main), of("file:///two", &main));
     }
 }

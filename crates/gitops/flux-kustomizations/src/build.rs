@@ -222,6 +222,7 @@ impl KustomizationController {
         releases.retain(|it| !leaves(it) && to.has_owner(it));
         elsewhere.released.extend(sharers::awaited_by_others(to, me, |it| !leaves(it)));
         elsewhere.released.extend(releases.iter().flat_map(|it| released::ids(to, it)));
+        let revision = self.revision_for(kustomization);
         for (key, other) in to.owners(KUSTOMIZATION) {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
             // A Kustomization that also left Git takes over nothing.
@@ -238,10 +239,10 @@ impl KustomizationController {
             }
             let has: Vec<&InventoryEntry> = match self.contents(kustomization, &other).await {
                 Contents::Rendered(rendered) => {
-                    if self.revision_for(&other) == self.revision_for(kustomization) {
-                        elsewhere
-                            .rendered
-                            .extend(namespaces(&rendered).map(|all| (key.clone(), all)));
+                    let is_final =
+                        self.revision_for(&other) == revision && !self.awaits_stage(&key);
+                    if is_final && let Some(all) = namespaces(&rendered) {
+                        elsewhere.rendered.insert(key.clone(), all);
                     }
                     departed.into_iter().filter(|it| renders(&rendered, it)).collect()
                 }
@@ -254,6 +255,12 @@ impl KustomizationController {
 
     pub(super) fn is_parent(&self, key: &ObjectKey) -> bool {
         is_owner(key) && self.hub.cache.value(key).is_some_and(|it| is_parent(&self.hub, &it))
+    }
+
+    /// Such an instance renders its old spec, and its next one may have other objects.
+    fn awaits_stage(&self, key: &ObjectKey) -> bool {
+        let stored = self.hub.cache.value(key);
+        stored.is_some_and(|stored| kogge_flux_removal::awaits_stage(&self.hub, &stored))
     }
 
     /// The stages of two owners may give them different revisions of one source.

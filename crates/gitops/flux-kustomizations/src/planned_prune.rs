@@ -80,6 +80,7 @@ impl KustomizationController {
         if before.iter().map(|old| &old.value).eq(after.iter().map(|new| &new.value)) {
             return if object::is_ready(&present.stored) { Effect::None } else { Effect::Unknown };
         }
+        // A guessed namespace would be a doubt that hides a deletion, so objects of unknown kinds do not count.
         let manifests: Vec<Value> = after.iter().map(|new| new.value.clone()).collect();
         let located = to.locate(manifests, "default").await.into_iter().flatten();
         let keys = located.map(|(_, manifest)| ObjectKey::of(&manifest));

@@ -22,8 +22,8 @@ pub(super) struct Elsewhere {
     pub found: BTreeMap<String, ObjectKey>,
     /// The ids of the objects that a HelmRelease has too, or that another owner waits for.
     pub released: BTreeSet<String>,
-    /// The Kustomizations that were rendered with the same revision and write no further owners, each with the
-    /// namespaces of its objects.
+    /// The Kustomizations that were rendered with the same revision and their newest spec, and write no further
+    /// owners, each with the namespaces of its objects.
     pub rendered: BTreeMap<ObjectKey, BTreeSet<String>>,
 }
 

@@ -13,14 +13,11 @@ use kogge_api::{
 };
 use kogge_flux_core::{context::Context, destination::sharing::values_of, stages};
 use kogge_model::ObjectKey;
-use kogge_owners::{
-    lineage::{self, MAX_DEPTH},
-    owner::Owner,
-};
+use kogge_owners::{lineage, owner::Owner};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
-use super::request::maker;
+use super::request::upwards;
 
 const DIGITS: usize = 16;
 
@@ -96,8 +93,7 @@ fn can_see_labels(hub: &Context, instance: &Owner) -> bool {
             // Labels also choose the stage, and so the revision.
             || owner.metadata.annotations.contains_key(INSTANCE_STAGE)
     };
-    let upwards = std::iter::successors(Some(instance.clone()), |owner| maker(hub, owner));
-    upwards.take(MAX_DEPTH).any(|owner| depends(&owner))
+    upwards(hub, instance).any(|owner| depends(&owner))
 }
 
 /// Whether an instance reads a source of its cluster, whose writer may depend on labels.

@@ -1,9 +1,9 @@
 //! Gathers the facts for [`kogge_sync::removal`], which decides about the objects that a Kustomization or
 //! a HelmRelease no longer has, and orders the end of a deleted one.
 //!
-//! Reading order: `request` (when the change began, and why) with `labels`, `others` (what
-//! else it has changed) with `releases` and `commits`, `fates` (the call of the decision), `left` (the data that stays),
-//! and `applied` (the record that other removals read). A deleted owner then waits for its `dependents`,
+//! Reading order: `request` (when the change began, and why) with `labels`, `others` (what else it has
+//! changed) with `lag`, `releases` and `commits`, `fates` (the call of the decision), `left` (the data that
+//! stays), and `applied` (the record that other removals read). A deleted owner then waits for its `dependents`,
 //! for the users of its names in `dns`, and last for the `ending` of its objects.
 
 pub mod applied;
@@ -13,6 +13,7 @@ mod dns;
 mod ending;
 mod fates;
 pub mod labels;
+mod lag;
 mod left;
 mod others;
 pub mod releases;
@@ -45,6 +46,7 @@ pub use self::{
     ending::ending,
     fates::{adds_workloads, candidate, describe, fates, observe, why_kept},
     left::{LeftController, leave},
+    others::awaits_stage,
 };
 
 /// The value of [`INSTANCE_PRESERVED`] for an owner that Git lists again while its deletion still runs, as

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{self, whole_seconds},
-    flux::{InstanceStage, OpenRequest},
+    flux::{Instance, InstanceStage, OpenRequest},
     reason,
 };
 use kogge_flux_core::{
@@ -15,17 +15,19 @@ use kogge_flux_core::{
 use kogge_model::ObjectKey;
 use kogge_owners::{
     kinds::{self, is_kogges},
-    lineage::{self, MAX_DEPTH, key_on},
+    lineage::{self, key_on},
     owner::{Owner, is_owner},
     place::Place,
 };
 use kogge_placement::instances::obstacle;
 use kogge_sync::removal::{LONGEST_WAIT, OtherOwner, Progress, Wait};
+use serde_json::Value;
 
 use super::{
     commits::Source,
+    lag::{Delay, Lag, Run},
     releases,
-    request::{edited_at, maker},
+    request::{edited_at, upwards},
 };
 
 /// The other owners that write to the same place.
@@ -72,11 +74,6 @@ pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<O
     all
 }
 
-/// An owner, its parent or writer, and theirs.
-fn upwards(hub: &Context, owner: &Owner) -> impl Iterator<Item = Owner> {
-    std::iter::successors(Some(owner.clone()), |below| maker(hub, below)).take(MAX_DEPTH)
-}
-
 struct Search<'a> {
     hub: &'a Context,
     /// The owner that removes objects.
@@ -94,43 +91,47 @@ impl Search<'_> {
     /// An owner that applies objects itself.
     fn running(&self, other: &Owner) -> OtherOwner {
         let source = other.source().map(|key| Source::find(&self.hub.cache, key));
-        let is_writer = self.request.writers.contains(&named(&other.key));
-        let is_pending = !other.has_run() || self.is_behind(other);
-        let unfetched = source.as_ref().filter(|source| {
-            !self.is_foreign(other) && self.sources.iter().any(|own| source.lacks_commit_of(own))
-        });
-        let awaits_stage = self.awaits_stage(other);
-        let is_pinned = !awaits_stage && self.is_pinned_before_request(other);
-        // A user suspends a writer in order to delete one of its children by hand.
-        let is_behind = if is_writer {
-            is_pending && !other.spec.suspend
-        } else {
-            is_pending || unfetched.is_some() || awaits_stage || is_pinned
+        let lag = Lag {
+            run: self.run_of(other),
+            delay: self.delay_of(other, source.as_ref()),
+            is_suspended: other.spec.suspend,
+            is_writer: self.request.writers.contains(&named(&other.key)),
         };
         // A commit may move a PVC to an owner that has no object in its namespace yet.
-        let may_have_got_it = is_behind && self.can_be_in_request(other);
-        let is_on_its_way = is_pinned || unfetched.is_some_and(|source| source.will_fetch);
-        let wait = if is_pending && self.will_run(other) {
-            Wait::Bounded
-        } else if may_have_got_it && is_on_its_way && !other.spec.suspend {
-            Wait::OnlyData
-        } else {
-            Wait::No
-        };
+        let may_get_objects = lag.is_behind() && self.can_be_in_request(other);
+        let target = may_get_objects.then(|| only_namespace(self.hub, other)).flatten();
         let objects = other.objects().filter(|key| !is_kogges(key));
-        let mut namespaces: BTreeSet<String> = objects.map(|key| key.namespace).collect();
-        // A chart may name any namespace, whereas that of a Kustomization overrides all others.
-        let target = other.target_namespace().filter(|_| !other.is_release());
-        namespaces.extend(target.filter(|_| may_have_got_it).map(str::to_owned));
         OtherOwner {
             key: other.key.clone(),
-            progress: progress(other, self.arrival_at(source.as_ref()), is_behind),
-            wait,
-            namespaces,
-            may_be_anywhere: may_have_got_it && target.is_none()
+            progress: progress(other, self.arrival_at(source.as_ref()), lag.is_behind()),
+            wait: lag.wait(may_get_objects),
+            namespaces: objects.map(|key| key.namespace).chain(target.map(str::to_owned)).collect(),
+            may_be_anywhere: may_get_objects && target.is_none()
                 || other.objects().any(|key| is_owner(&key)),
-            is_writer,
+            is_writer: lag.is_writer,
         }
+    }
+
+    fn run_of(&self, other: &Owner) -> Run {
+        if other.has_run() && !self.is_behind(other) {
+            Run::Done
+        } else if self.will_run(other) {
+            Run::Due
+        } else {
+            Run::Stuck
+        }
+    }
+
+    fn delay_of(&self, other: &Owner, source: Option<&Source>) -> Option<Delay> {
+        let unfetched = source.filter(|source| {
+            !self.is_foreign(other) && self.sources.iter().any(|own| source.lacks_commit_of(own))
+        });
+        let is_staged = awaits_stage(self.hub, &other.stored);
+        let is_pinned = !is_staged && self.is_pinned_before_request(other);
+        if is_pinned || unfetched.is_some_and(|source| source.will_fetch) {
+            return Some(Delay::OnItsWay);
+        }
+        (is_staged || unfetched.is_some()).then_some(Delay::Held)
     }
 
     /// The time at which the request has reached the reader of a source, which may fetch a commit earlier.
@@ -155,12 +156,6 @@ impl Search<'_> {
             || stages::has_new_revision(&self.hub.cache, other)
             || !releases::is_passed_on(cache, &other.stored)
             || other.is_release() && is_release_behind()
-    }
-
-    /// Whether a rollout holds back a change of an instance's parent.
-    fn awaits_stage(&self, other: &Owner) -> bool {
-        let parent = lineage::parent_of(&other.stored).and_then(|key| self.hub.cache.value(&key));
-        parent.is_some_and(|parent| self.is_kept_off(&parent, false))
     }
 
     /// Whether a rollout pins an instance to older artifacts than the request's. It notices a commit only a
@@ -285,26 +280,41 @@ impl Search<'_> {
         let may_replace = self.owner.is_deleting()
             && (self.is_newcomer(parent) || lineage::is_given_up(&hub.cache, &self.owner.stored));
         let has_failed = parent.ready_reason() == reason::INSTANCE_NOT_WRITTEN;
-        let wait = match self.is_kept_off(&parent.stored, true) {
+        let wait = match is_kept_off(hub, &parent.stored, instance.cluster, true) {
             true if may_replace => Wait::UntilAdmitted,
             false if !has_failed || self.is_newcomer(parent) => Wait::Bounded,
             _ => Wait::No,
         };
         Some(without_objects(parent.key.clone(), Progress::NeverRan, wait))
     }
+}
 
-    /// Whether a stage keeps a parent's version off the cluster. For a new instance, a taint does so too.
-    fn is_kept_off(&self, parent: &serde_json::Value, is_new: bool) -> bool {
-        let fleet = &self.hub.fleet;
-        let clusters = fleet.clusters();
-        let name = self.owner.instance().map(|it| it.cluster);
-        let Some(cluster) = clusters.iter().find(|it| Some(it.name.as_str()) == name) else {
-            return false;
-        };
-        let is_tainted =
-            || fleet.instance_policy(parent).is_some_and(|it| obstacle(&it, cluster).is_some());
-        fleet.staged(parent, cluster).is_some_and(|it| it.wait.is_some()) || is_new && is_tainted()
-    }
+/// Whether a rollout holds back a change of an instance's parent. The instance's spec may be outdated then.
+pub fn awaits_stage(hub: &Context, owner: &Value) -> bool {
+    let Some(instance) = Instance::of(owner) else { return false };
+    let parent = lineage::parent_of(owner).and_then(|key| hub.cache.value(&key));
+    parent.is_some_and(|parent| is_kept_off(hub, &parent, instance.cluster, false))
+}
+
+/// Whether a stage keeps a parent's version off a cluster. For a new instance, a taint does so too.
+fn is_kept_off(hub: &Context, parent: &Value, cluster: &str, is_new: bool) -> bool {
+    let fleet = &hub.fleet;
+    let clusters = fleet.clusters();
+    let Some(cluster) = clusters.iter().find(|known| known.name == cluster) else { return false };
+    let is_tainted =
+        || fleet.instance_policy(parent).is_some_and(|policy| obstacle(&policy, cluster).is_some());
+    fleet.staged(parent, cluster).is_some_and(|staged| staged.wait.is_some())
+        || is_new && is_tainted()
+}
+
+/// The namespace that all next objects of an owner will have, if that is known.
+fn only_namespace<'a>(hub: &Context, owner: &'a Owner) -> Option<&'a str> {
+    // A chart may name any namespace, whereas that of a Kustomization overrides all others.
+    let target = owner.target_namespace().filter(|_| !owner.is_release())?;
+    let parent = lineage::parent_of(&owner.stored).and_then(|key| Owner::find(&hub.cache, &key));
+    let may_change = parent.is_some_and(|parent| parent.target_namespace() != Some(target))
+        && awaits_stage(hub, &owner.stored);
+    (!may_change).then_some(target)
 }
 
 /// The state of an owner, compared with the time of a request.

@@ -217,7 +217,7 @@ fn fetched_at(hub: &Context, owner: &Owner) -> Option<Timestamp> {
 }
 
 /// The parent, or the Kustomization or the HelmRelease that has written an owner.
-pub(super) fn maker(hub: &Context, owner: &Owner) -> Option<Owner> {
+fn maker(hub: &Context, owner: &Owner) -> Option<Owner> {
     let stored = &owner.stored;
     let of_labels = || match owner.instance() {
         Some(_) => lineage::writer(stored),
@@ -227,7 +227,11 @@ pub(super) fn maker(hub: &Context, owner: &Owner) -> Option<Owner> {
     Owner::find(&hub.cache, &key)
 }
 
+/// An owner, its parent or writer, and theirs.
+pub(super) fn upwards(hub: &Context, owner: &Owner) -> impl Iterator<Item = Owner> {
+    std::iter::successors(Some(owner.clone()), |below| maker(hub, below)).take(MAX_DEPTH + 1)
+}
+
 fn writers(hub: &Context, owner: &Owner) -> Vec<String> {
-    let all = std::iter::successors(maker(hub, owner), |it| maker(hub, it));
-    all.take(MAX_DEPTH).map(|it| named(&it.key)).collect()
+    upwards(hub, owner).skip(1).map(|writer| named(&writer.key)).collect()
 }

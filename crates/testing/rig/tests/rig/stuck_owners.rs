@@ -7,6 +7,8 @@ use kogge_rig::{
 
 use crate::shop::Shop;
 
+const SOAKING_STAGE: &str = "{name: before, targetCluster: {clusterNames: [member2]}, soak: 2m}, ";
+
 fn far() -> String {
     namespace("far") + &config_map("far", "far", 1)
 }
@@ -40,6 +42,16 @@ fn set_suspended(shop: &Shop, is_suspended: bool) {
     let patch = format!(r#"{{"spec": {{"suspend": {is_suspended}}}}}"#);
     shop.hub.patch("kustomization far -n kogge-system", &patch);
     shop.rig.pass_seconds(5);
+}
+
+/// Gives `far` a rollout, and lets that end.
+fn stage_far(shop: &Shop, first_stage: &str) {
+    shop.hub.apply(format!(
+        "{{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {{name: far}}, spec: {{
+          resourceSelectors: [{{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: far}}],
+          stages: [{first_stage}{{name: all}}]}}}}"
+    ));
+    shop.rig.pass_seconds(200);
 }
 
 /// Commits the move, and checks that the PVC is the same one after `repair`, and has its next owner.
@@ -91,17 +103,60 @@ fn suspended_owner_keeps_no_data_that_it_does_not_render() {
 
 #[test]
 fn data_stays_for_an_owner_whose_rollout_has_yet_to_bring_the_commit() {
-    for first_stage in ["", "{name: before, targetCluster: {clusterNames: [member2]}, soak: 2m}, "]
-    {
+    for first_stage in ["", SOAKING_STAGE] {
         let shop = Shop::on(Rig::up(2), &[("db", rest() + &data()), ("far", far())]);
         shop.add("db", "");
         shop.add("far", "");
-        shop.hub.apply(format!(
-            "{{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {{name: far}}, spec: {{
-              resourceSelectors: [{{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: far}}],
-              stages: [{first_stage}{{name: all}}]}}}}"
-        ));
-        shop.rig.pass_seconds(200);
+        stage_far(&shop, first_stage);
         check_move(&shop, "", || shop.rig.pass_seconds(120));
+    }
+}
+
+#[test]
+fn data_stays_for_an_owner_whose_next_spec_waits_for_its_stage() {
+    for (before, after) in [("", ""), ("targetNamespace: far", "targetNamespace: default")] {
+        let plain = config_map("far", "far", 1);
+        let directories = [
+            ("db", rest() + &data()),
+            ("far", plain.clone()),
+            ("db-next", rest()),
+            ("far-next", plain + &data()),
+        ];
+        let shop = Shop::on(Rig::up(2), &directories);
+        for cluster in ["member1", "member2"] {
+            shop.rig.cluster(cluster).apply(namespace("far"));
+        }
+        shop.add("db", "");
+        shop.add("far", before);
+        stage_far(&shop, SOAKING_STAGE);
+        let uid = shop.uid("pvc data");
+        shop.hub.apply(
+            kustomization("far", "shop", "far-next", after)
+                + &kustomization("db", "shop", "db-next", ""),
+        );
+        shop.rig.pass_seconds(240);
+        shop.cluster.shows("get pvc data --show-labels", "name=far");
+        assert_eq!(shop.uid("pvc data"), uid);
+    }
+}
+
+/// `db` reads the slow source, so `far` has applied each commit minutes earlier.
+#[test]
+fn commit_is_one_request_although_two_sources_fetch_it_at_different_times() {
+    for is_one_commit in [true, false] {
+        let near = |version| config_map("default", "near", version);
+        let shop = Shop::with(&[("db", rest() + &data()), ("far", near(1))]);
+        shop.hub.apply(shop.repository.source("kogge-system", "slow", "5m"));
+        shop.hub.apply(policy("db", "", "") + &kustomization("db", "slow", "db", ""));
+        shop.add("far", "");
+        shop.cluster.shows("get pvc", "data");
+        shop.rig.pass_seconds(20);
+        if !is_one_commit {
+            shop.commit("far", &near(2));
+            shop.rig.pass_seconds(30);
+        }
+        shop.repository.commit(&[("db/all.yaml", rest()), ("far/all.yaml", near(2))]);
+        shop.rig.pass_seconds(330);
+        assert_eq!(shop.cluster.get("pvc -o name").contains("data"), is_one_commit);
     }
 }

@@ -289,16 +289,17 @@ impl KustomizationController {
     }
 }
 
-/// The namespaces of rendered objects. `None` if one of them is an owner, whose objects may be anywhere.
+/// The namespaces that rendered objects may have. `None` if one of them is an owner, whose objects may be
+/// anywhere.
 fn namespaces(rendered: &[RenderedObject]) -> Option<BTreeSet<String>> {
     let keys: Vec<ObjectKey> = rendered.iter().map(|object| ObjectKey::of(&object.value)).collect();
     if keys.iter().any(is_owner) {
         return None;
     }
-    let placed = keys.into_iter().filter(|key| !is_kogges(key) && !key.is_namespace());
-    let mut all: BTreeSet<String> = placed.map(|key| key.namespace).collect();
+    let placed = || keys.iter().filter(|key| !is_kogges(key));
+    let mut all: BTreeSet<String> = placed().map(|key| key.namespace.clone()).collect();
     // An object that names no namespace may be of a kind that has one.
-    if all.contains("") {
+    if placed().any(|key| key.namespace.is_empty() && !key.is_namespace()) {
         all.insert("default".to_owned());
     }
     Some(all)
@@ -313,7 +314,11 @@ fn has_current_inventory(
     // Objects that leave without a commit may have moved by a change of the source's spec.
     let is_same_revision = kustomization.status.last_applied_revision == revision
         && kustomization.metadata.deletion_timestamp.is_none();
-    !is_same_revision && has_applied(other, revision) && inputs(other).is_empty()
+    let has_waiting_objects = find_condition(&other.status.conditions, condition::PRUNED).is_some();
+    !is_same_revision
+        && !has_waiting_objects
+        && has_applied(other, revision)
+        && inputs(other).is_empty()
 }
 
 fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {

@@ -89,9 +89,14 @@ impl OtherOwner {
         if self.wait == Wait::Bounded {
             self.wait = Wait::OnlyData;
         }
-        if self.progress == Progress::Behind {
-            self.may_be_anywhere = false;
-            self.namespaces.extend(namespaces.iter().cloned());
+        match self.progress {
+            Progress::Behind => {
+                self.may_be_anywhere = false;
+                self.namespaces.extend(namespaces.iter().cloned());
+            }
+            // Its inventory still lists the objects that it is about to prune.
+            Progress::Changed => self.namespaces.retain(|name| namespaces.contains(name)),
+            Progress::Unchanged | Progress::New | Progress::NeverRan => {}
         }
     }
 }

@@ -67,6 +67,15 @@ fn request_that_only_removes_deletes_data() {
 }
 
 #[test]
+fn changed_owner_keeps_no_data_in_a_namespace_that_it_is_leaving() {
+    for (rendered, want) in [("shop", DATA_LEFT), ("far", ALL_DELETED)] {
+        let mut changed = other(Progress::Changed, Wait::No, "shop");
+        changed.renders_in(&[rendered.to_owned()].into());
+        check(&beside(changed), &application(), want);
+    }
+}
+
+#[test]
 fn data_and_its_secrets_stay_beside_a_new_owner_or_one_that_has_never_run() {
     for progress in [Progress::New, Progress::NeverRan] {
         check(&beside(other(progress, Wait::No, "elsewhere")), &application(), DATA_LEFT);

@@ -120,7 +120,7 @@ impl KustomizationController {
         let Applier { me, to, owner, .. } = applier;
         let admitted = to.admit(gate::Change::Removal)?;
         admitted.withdraw(me).await?;
-        let is_planned = self.live.is_some();
+        let is_planned = self.live.is_some() || self.is_trial;
         let facts = removal::observe(to, owner, &applier.request);
         let decided = self.decide_about(applier, facts, entries(kustomization)).await?;
         if !is_planned {

@@ -97,6 +97,8 @@ pub struct KustomizationController {
     git: Git,
     /// Set in a plan: a controller that only reads the hub itself.
     live: Option<Box<Self>>,
+    /// It runs in the empty hub in which a takeover tries the repositories.
+    is_trial: bool,
     /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
     with_placeholders: Mutex<BTreeSet<(String, String)>>,
     /// In a plan: the warnings about left data, each with its Kustomization.
@@ -119,6 +121,7 @@ impl KustomizationController {
             hub,
             git,
             live: None,
+            is_trial: false,
             with_placeholders: Mutex::default(),
             planned_warnings: Mutex::default(),
 

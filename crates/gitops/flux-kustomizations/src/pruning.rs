@@ -139,6 +139,10 @@ impl KustomizationController {
         let Applier { me, to, kustomization, .. } = applier;
         to.load(entries.iter().filter_map(inventory::key).collect()).await?;
         let elsewhere = self.elsewhere(me, to, kustomization, entries).await;
+        // No owner reports a run in a trial, so a wait for one would hide the deletion.
+        if self.is_trial {
+            facts.others.clear();
+        }
         for other in &mut facts.others {
             if let Some(namespaces) = elsewhere.rendered.get(&other.key) {
                 other.renders_in(namespaces);

@@ -36,6 +36,12 @@ impl KustomizationController {
         Self { live: Some(Box::new(live)), ..self }
     }
 
+    /// For a takeover, which reads the deletions of Git from the objects that are gone afterwards.
+    #[must_use]
+    pub fn for_trial(self) -> Self {
+        Self { is_trial: true, ..self }
+    }
+
     /// Keeps all further builds from using the SSH keys and the local addresses of the hub.
     pub fn restrict_builds(&mut self) {
         self.git.is_untrusted = true;

@@ -29,7 +29,7 @@ impl Sandbox {
         let git = Git::new(directory.path());
         let sources = SourceController::new(flux.clone(), git.clone());
         let generators = GeneratorController::in_sandbox(flux.clone(), git.clone());
-        let controller = KustomizationController::new(flux, git);
+        let controller = KustomizationController::new(flux, git).for_trial();
         let is_active =
             |key: &ObjectKey| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true);
         let mut failed = BTreeMap::new();

@@ -14,8 +14,8 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object, text::count};
-use kogge_owners::{kinds, tenancy::namespace_labels};
+use kogge_model::{ObjectKey, text::count};
+use kogge_owners::{kinds, lineage::inventory, tenancy::namespace_labels};
 use kogge_placement::{Cluster, tenants::Limits};
 use kogge_state::{
     context::Shared,
@@ -24,7 +24,6 @@ use kogge_state::{
     templates,
     usage::{self, Counted},
 };
-use kogge_sync::inventory::Id;
 use serde_json::{Value, json};
 
 const NOTHING_OUTSIDE: &str = "NothingOutside";
@@ -141,11 +140,6 @@ impl TenantsController {
         }
         all
     }
-}
-
-fn inventory(owner: &Value) -> impl Iterator<Item = ObjectKey> {
-    let entries = object::items(owner, "/status/inventory/entries").iter();
-    entries.filter_map(|it| Id::parse(object::text(it, "/id"))).map(|it| it.key())
 }
 
 fn condition(outside: &[Outside]) -> Condition {

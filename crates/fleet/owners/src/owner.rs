@@ -5,16 +5,19 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, ObjectMeta, condition, find_condition,
-    flux::{Applied, ClusterLabels, Instance, Inventory, InventoryEntry, OpenRequest},
+    flux::{Applied, ClusterLabels, Instance, Inventory, InventoryEntry, OpenRequest, StageRun},
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_engine::cache::Cache;
-use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{APPROVE_DELETIONS, REQUESTED_AT},
+};
 use kogge_sync::inventory;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::place::Place;
+use crate::{lineage, place::Place};
 
 #[derive(Clone, Debug)]
 pub struct Owner {
@@ -71,6 +74,8 @@ pub struct OwnerStatus {
     pub cluster_labels: Option<ClusterLabels>,
     pub applied: Option<Applied>,
     pub open_request: Option<OpenRequest>,
+    pub last_handled_reconcile_at: String,
+    pub stage: Option<StageRun>,
 }
 
 /// Whether an object is a Kustomization or a HelmRelease.
@@ -80,20 +85,30 @@ pub fn is_owner(key: &ObjectKey) -> bool {
 
 impl Owner {
     /// The API server has checked the types of these fields. If one is unreadable all the same, the owner
-    /// counts as one that has never run, which makes others leave their data.
+    /// counts as one that has never run, which makes others leave their data. It keeps its inventory, or its
+    /// deletion would seem to cost nothing.
     pub fn of(stored: Value) -> Self {
+        let only_inventory = |_| OwnerStatus {
+            inventory: Inventory::deserialize(&stored["status"]["inventory"]).ok(),
+            ..OwnerStatus::default()
+        };
         Self {
             key: ObjectKey::of(&stored),
             place: Place::of(&stored),
             metadata: ObjectMeta::deserialize(&stored["metadata"]).unwrap_or_default(),
             spec: OwnerSpec::deserialize(&stored["spec"]).unwrap_or_default(),
-            status: OwnerStatus::deserialize(&stored["status"]).unwrap_or_default(),
+            status: OwnerStatus::deserialize(&stored["status"]).unwrap_or_else(only_inventory),
             stored,
         }
     }
 
     pub fn find(cache: &Cache, key: &ObjectKey) -> Option<Self> {
         cache.unmanaged(key).map(Self::of)
+    }
+
+    /// The parent of an instance that a policy has made.
+    pub fn parent(&self, cache: &Cache) -> Option<Self> {
+        Self::find(cache, &lineage::parent_of(&self.stored)?)
     }
 
     /// All owners that write to a place.
@@ -121,7 +136,17 @@ impl Owner {
 
     /// Whether a user has approved all its deletions.
     pub fn is_approved(&self) -> bool {
-        self.metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true")
+        self.annotation(APPROVE_DELETIONS) == Some("true")
+    }
+
+    pub fn annotation(&self, name: &str) -> Option<&str> {
+        self.metadata.annotations.get(name).map(String::as_str)
+    }
+
+    /// The user's request for a run, if that is still open.
+    pub fn new_run_request(&self) -> Option<&str> {
+        let handled = &self.status.last_handled_reconcile_at;
+        self.annotation(REQUESTED_AT).filter(|request| request != handled)
     }
 
     pub fn condition(&self, kind: &str) -> Option<&Condition> {

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::flux::Instance;
-use kogge_model::{ObjectKey, object};
+use kogge_model::ObjectKey;
 use kogge_owners::{
-    lineage::{MAX_DEPTH, parent_of, writer},
+    lineage::{MAX_DEPTH, writer},
     owner::Owner,
     place::Place,
 };
@@ -16,15 +15,16 @@ use crate::context::Context;
 
 /// Whether an owner is deleted, or will be: its parent is deleted or has given up its cluster, or
 /// the same holds for the instance that has written it.
-pub fn is_leaving(hub: &Context, owner: &Value) -> bool {
-    let writers =
-        std::iter::successors(Some(owner.clone()), |it| hub.cache.unmanaged(&writer(it)?));
-    writers.take(MAX_DEPTH).any(|it| object::is_deleting(&it) || is_dropped(hub, &it))
+pub fn is_leaving(hub: &Context, owner: &Owner) -> bool {
+    let goes = |owner: &Owner| owner.is_deleting() || is_dropped(hub, owner);
+    let writer_of = |below: &Owner| Owner::find(&hub.cache, &writer(&below.stored)?);
+    let writers = std::iter::successors(writer_of(owner), writer_of);
+    goes(owner) || writers.take(MAX_DEPTH - 1).any(|above| goes(&above))
 }
 
 /// Whether `me` may take the objects of `other`. Two leaving owners would take them in turns.
 pub fn yields(hub: &Context, other: &ObjectKey, me: &ObjectKey) -> bool {
-    let leaves = |key| hub.cache.unmanaged(key).is_none_or(|it| is_leaving(hub, &it));
+    let leaves = |key| Owner::find(&hub.cache, key).is_none_or(|owner| is_leaving(hub, &owner));
     leaves(other) && !leaves(me)
 }
 
@@ -33,23 +33,23 @@ fn owners_on(hub: &Context, cluster: &str) -> Vec<Owner> {
 }
 
 pub fn is_any_on(hub: &Context, cluster: &str) -> bool {
-    owners_on(hub, cluster).iter().any(|owner| is_leaving(hub, &owner.stored))
+    owners_on(hub, cluster).iter().any(|owner| is_leaving(hub, owner))
 }
 
 /// The ids of the objects that the staying instances of a cluster have.
 pub fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
     let mut owners = owners_on(hub, cluster);
-    owners.retain(|owner| !is_leaving(hub, &owner.stored));
+    owners.retain(|owner| !is_leaving(hub, owner));
     owners.iter().flat_map(Owner::entries).map(|entry| entry.id.clone()).collect()
 }
 
 /// Whether the parent of an instance is deleted, or has given up its cluster.
-pub fn is_dropped(hub: &Context, instance: &Value) -> bool {
-    let parent = parent_of(instance).and_then(|it| hub.cache.unmanaged(&it));
-    let Some((own, parent)) = Instance::of(instance).zip(parent) else { return false };
-    object::is_deleting(&parent)
-        || parent["spec"]["suspend"] != true
-            && is_selected(hub, &parent, own.cluster) == Some(false)
+pub fn is_dropped(hub: &Context, instance: &Owner) -> bool {
+    let Some((own, parent)) = instance.instance().zip(instance.parent(&hub.cache)) else {
+        return false;
+    };
+    parent.is_deleting()
+        || !parent.spec.suspend && is_selected(hub, &parent.stored, own.cluster) == Some(false)
 }
 
 /// Whether the policy of a parent selects a cluster. `None` without a policy, or without the cluster.

@@ -4,18 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{Message, condition};
 use kogge_model::{
-    ObjectKey, object,
+    ObjectKey,
     text::{count, list},
-    well_known::APPROVE_DELETIONS,
 };
-use kogge_owners::owner::is_owner;
+use kogge_owners::owner::{Owner, is_owner};
 use kogge_placement::{Cluster, Policy, instances};
 use kogge_sync::{
     data::may_be_data,
     gate::{self, Deletion, Request, Wait, approval},
     inventory::Id,
 };
-use serde_json::Value;
 
 /// The annotation of a parent that is ready also while its policy selects no cluster.
 pub const ALLOW_NO_CLUSTERS: &str = "kogge.dev/allow-no-clusters";
@@ -23,11 +21,11 @@ pub const ALLOW_NO_CLUSTERS: &str = "kogge.dev/allow-no-clusters";
 const MOST_NAMED: usize = 5;
 
 pub(super) struct Observed<'a> {
-    pub parent: &'a Value,
+    pub parent: &'a Owner,
     pub policy: Option<&'a Policy>,
     pub clusters: &'a [Cluster],
     /// By cluster.
-    pub instances: &'a BTreeMap<String, Value>,
+    pub instances: &'a BTreeMap<String, Owner>,
     /// The clusters with an instance that the policy no longer selects.
     pub dropped: &'a BTreeMap<String, Dropped>,
     /// The hub may lack clusters, labels or policies.
@@ -79,7 +77,8 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     if let Some(why) = refusal(policy) {
         return Plan { refusal: Some(why.clone()), ..stay(why) };
     }
-    let has_it = |name: &str| seen.instances.get(name).is_some_and(|it| !object::is_deleting(it));
+    let has_it =
+        |name: &str| seen.instances.get(name).is_some_and(|instance| !instance.is_deleting());
     let selected =
         seen.clusters.iter().filter(|it| instances::selects(policy, it, has_it(&it.name)));
     let mut clusters: Vec<String> = selected.map(|it| it.name.clone()).collect();
@@ -101,12 +100,12 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     } else {
         removed.append(&mut given_up);
     }
-    let is_paused = seen.is_recovering || seen.parent["spec"]["suspend"] == true;
+    let is_paused = seen.is_recovering || seen.parent.spec.suspend;
     for cluster in removed {
         // A deletion cannot be taken back, and the label may return before the cluster opens. An
         // approval counts only once, so it does not wait.
         let waits = seen.dropped.get(&cluster).and_then(|it| it.waits.clone());
-        match waits.filter(|_| !is_approved(seen.parent)) {
+        match waits.filter(|_| !seen.parent.is_approved()) {
             None if !is_paused => plan.removed.push(cluster),
             waits => {
                 plan.behind.extend(waits.map(|why| (cluster.clone(), why)));
@@ -117,7 +116,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     clusters.sort();
     plan.message.extend(forbidden(seen, policy));
     let later = later(seen, policy, &clusters);
-    let is_idle = object::annotation(seen.parent, ALLOW_NO_CLUSTERS) == Some("true")
+    let is_idle = seen.parent.annotation(ALLOW_NO_CLUSTERS) == Some("true")
         && later.is_none()
         && !seen.clusters.iter().any(|it| instances::selects(policy, it, true));
     Plan { clusters, later, is_idle, ..plan }
@@ -145,14 +144,14 @@ fn later(seen: &Observed<'_>, policy: &Policy, served: &[String]) -> Option<Stri
 /// The objects of a cluster's instance that no other instance has.
 fn untaken(seen: &Observed<'_>, cluster: &str) -> Vec<ObjectKey> {
     let is_taken = |id: &&str| seen.dropped.get(cluster).is_some_and(|it| it.taken.contains(*id));
-    let ids = entries(&seen.instances[cluster]).iter().map(|it| object::text(it, "/id"));
+    let ids = seen.instances[cluster].entries().iter().map(|entry| entry.id.as_str());
     ids.filter(|id| !is_taken(id)).filter_map(Id::parse).map(|it| it.key()).collect()
 }
 
 /// Whether other instances have all data of a cluster's instance, and most of its objects. Unrelated
 /// instances often share a few. An instance that has applied nothing has nothing to lose.
 fn is_succeeded(seen: &Observed<'_>, cluster: &str) -> bool {
-    let total = entries(&seen.instances[cluster]).len();
+    let total = seen.instances[cluster].entries().len();
     is_taken_over(&untaken(seen, cluster), total, |key| is_data(seen, cluster, key))
 }
 
@@ -174,20 +173,14 @@ fn may_contain_data(key: &ObjectKey) -> bool {
 /// The instance has recorded its data at its last change. Without that record the kind decides, as in
 /// earlier releases. So it does for a removal that is held already, which no upgrade may let go.
 fn is_data(seen: &Observed<'_>, cluster: &str, key: &ObjectKey) -> bool {
-    let ready = object::condition(seen.parent, condition::READY);
-    let is_held = ready.is_some_and(|it| it["reason"] == condition::PRUNE_HELD);
-    let status = &seen.instances[cluster]["status"];
+    let is_held = seen.parent.ready_reason() == condition::PRUNE_HELD;
+    let status = &seen.instances[cluster].status;
     // A failed apply, a waiting prune and an automatic undo leave objects in the inventory that the record lacks.
-    let is_whole = status["openRequest"].is_null() && status["stage"]["keepsObjects"] != true;
-    let Some(recorded) = status["applied"]["data"].as_array() else {
-        return may_be_data(key);
-    };
-    let id = Id::of_key(key).to_string();
-    recorded.iter().any(|it| *it == id) || (is_held || !is_whole) && may_be_data(key)
-}
-
-fn entries(instance: &Value) -> &[Value] {
-    object::items(instance, "/status/inventory/entries")
+    let is_whole =
+        status.open_request.is_none() && status.stage.as_ref().is_none_or(|run| !run.keeps_objects);
+    let Some(applied) = &status.applied else { return may_be_data(key) };
+    applied.data.contains(&Id::of_key(key).to_string())
+        || (is_held || !is_whole) && may_be_data(key)
 }
 
 fn refusal(policy: &Policy) -> Option<String> {
@@ -216,20 +209,17 @@ fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<Message> {
         excess: (are_most && unasked.is_none())
             .then(|| but("these are most of its clusters".into())),
         unasked,
-        is_approved: is_approved(seen.parent),
-        commands: vec![("delete it there", approval(&ObjectKey::of(seen.parent)))],
+        is_approved: seen.parent.is_approved(),
+        commands: vec![("delete it there", approval(&seen.parent.key))],
         ..Deletion::default()
     };
     gate::obstacle(Request { deletion: Some(deletion), ..Request::default() }).map(Message::from)
 }
 
-pub(super) fn is_approved(parent: &Value) -> bool {
-    object::annotation(parent, APPROVE_DELETIONS) == Some("true")
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use kogge_model::well_known::APPROVE_DELETIONS;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -247,14 +237,15 @@ mod tests {
         dropped: &BTreeMap<String, Dropped>,
     ) -> Plan {
         let cluster = |name: &str| Cluster { name: name.into(), ready: true, ..Cluster::default() };
-        let instance = json!({"status": {"inventory": {"entries": [{"id": id}]}}});
+        let instance =
+            Owner::of(json!({"status": {"inventory": {"entries": [{"id": id, "v": "v1"}]}}}));
         let instances = ["a", "b", "c"].map(|it| (it.to_owned(), instance.clone())).into();
         let spec = placement.map(|it| serde_json::from_value(json!({"placement": it})).unwrap());
         let policy = spec.map(|spec| Policy { namespace: None, name: "dns".into(), spec });
         let policy = policy.as_ref();
         let clusters = &["a", "b", "c", "d"].map(cluster);
         decide(&Observed {
-            parent,
+            parent: &Owner::of(parent.clone()),
             policy,
             clusters,
             instances: &instances,
@@ -302,10 +293,10 @@ mod tests {
         let has_data = |mut status: Value| {
             status["applied"] = json!({"data": []});
             let seen = Observed {
-                parent: &json!({}),
+                parent: &Owner::of(json!({})),
                 policy: None,
                 clusters: &[],
-                instances: &[("a".to_owned(), json!({"status": status}))].into(),
+                instances: &[("a".to_owned(), Owner::of(json!({"status": status})))].into(),
                 dropped: &BTreeMap::new(),
                 is_recovering: false,
             };

@@ -9,11 +9,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{
-    Condition, Kind, condition,
-    flux::{INSTANCE_PRESERVED, Instance},
-    set_condition,
-};
+use kogge_api::{Condition, Kind, condition, flux::INSTANCE_PRESERVED, set_condition};
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
 use kogge_flux_core::{
@@ -94,7 +90,8 @@ impl Parents {
             locks::lock(&self.pace).hurry(key);
         }
         if let Some(parent) = triggers::affected_parent(self.kind, change) {
-            if !change.value().is_some_and(status::counts_as_ready) {
+            let instance = change.value().cloned().map(Owner::of);
+            if !instance.as_ref().is_some_and(status::counts_as_ready) {
                 locks::lock(&self.pace).hurry_if_ready(&parent);
             }
             keys.push(parent);
@@ -129,7 +126,7 @@ impl Parents {
         locks::lock(&self.known).extend(is_asked.then(|| key.clone()));
         let is_parent = is_asked && !has_results(&object);
         if object::is_deleting(&object) {
-            return if is_parent { self.finish(key, &object).await } else { Ok(None) };
+            return if is_parent { self.finish(&Owner::of(object)).await } else { Ok(None) };
         }
         let is_new =
             object["status"]["conditions"].is_null() || is_parent && !has_instances(&object);
@@ -137,9 +134,9 @@ impl Parents {
             return Ok(Some(Some(wait)));
         }
         if is_parent {
-            return self.advance(key, &object, &instances).await.map(Some);
+            return self.advance(&Owner::of(object), instances).await.map(Some);
         }
-        let has_written = self.report_refusal(key, &object, is_asked).await?;
+        let has_written = self.report_refusal(&Owner::of(object), is_asked).await?;
         Ok(has_written.then_some(Some(Duration::ZERO)))
     }
 
@@ -154,10 +151,11 @@ impl Parents {
     }
 
     /// The instances on the clusters of the fleet, by cluster.
-    fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Value> {
+    fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Owner> {
         let clusters = self.hub.fleet.clusters();
-        let own = stages::instances(&self.hub.cache, parent).into_iter().filter_map(|instance| {
-            let cluster = Instance::of(&instance)?.cluster.to_owned();
+        let all = stages::instances(&self.hub.cache, parent).into_iter().map(Owner::of);
+        let own = all.filter_map(|instance| {
+            let cluster = instance.instance()?.cluster.to_owned();
             clusters
                 .binary_search_by(|it| it.name.cmp(&cluster))
                 .is_ok()
@@ -168,38 +166,38 @@ impl Parents {
 
     async fn advance(
         &self,
-        key: &ObjectKey,
-        parent: &Value,
-        instances: &BTreeMap<String, Value>,
+        parent: &Owner,
+        instances: BTreeMap<String, Owner>,
     ) -> Result<Requeue, Error> {
-        self.set_finalizer(key, parent, true).await?;
-        let policy = self.hub.fleet.instance_policy(parent);
-        let clusters = self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters());
+        let Owner { key, stored, .. } = parent;
+        self.set_finalizer(parent, true).await?;
+        let policy = self.hub.fleet.instance_policy(stored);
+        let clusters = self.hub.tenants.limits_of(stored).mark(self.hub.fleet.clusters());
         let policy = policy.as_ref();
         let is_recovering = self.hub.recovery.is_active();
-        let dropped = &self.dropped(policy, instances, is_recovering);
+        let dropped = &self.dropped(policy, &instances, is_recovering);
         let mut plan = decide(&Observed {
             parent,
             policy,
             clusters: &clusters,
-            instances,
+            instances: &instances,
             dropped,
             is_recovering,
         });
         let written = self.write_all(parent, &mut plan, instances).await?;
         if let Some(policy) = policy {
-            self.record_preservation(policy, written.values().flatten()).await?;
+            self.record_preservation(policy, written.values().flatten().flatten()).await?;
         }
         for cluster in &plan.removed {
             delete(&self.hub, &key_on(cluster, key), false).await?;
             let message = format!("deleted the instance of cluster {cluster}");
-            self.hub.events.record(Event::about(parent, false, condition::PRUNED, message));
+            self.hub.events.record(Event::about(stored, false, condition::PRUNED, message));
         }
-        if object::annotation(parent, APPROVE_DELETIONS).is_some() {
+        if parent.annotation(APPROVE_DELETIONS).is_some() {
             self.merge(key, &json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}}))
                 .await?;
         }
-        self.report(key, parent, &plan, &written).await?;
+        self.report(parent, &plan, &written).await?;
         let waits = is_recovering || !dropped.is_empty() || written.values().any(Result::is_err);
         Ok(waits.then_some(RETRY))
     }
@@ -207,13 +205,14 @@ impl Parents {
     fn dropped(
         &self,
         policy: Option<&Policy>,
-        instances: &BTreeMap<String, Value>,
+        instances: &BTreeMap<String, Owner>,
         is_recovering: bool,
     ) -> BTreeMap<String, Dropped> {
         let mut all = BTreeMap::new();
         let Some(policy) = policy else { return all };
         for cluster in self.hub.fleet.clusters().iter() {
-            let has_it = instances.get(&cluster.name).is_some_and(|it| !object::is_deleting(it));
+            let has_it =
+                instances.get(&cluster.name).is_some_and(|instance| !instance.is_deleting());
             if has_it && !selects(policy, cluster, true) {
                 let standing = Standing { is_recovering, ..self.hub.fleet.standing(&cluster.name) };
                 let waits = gate::decide(&standing, Change::Removal).err();
@@ -228,13 +227,13 @@ impl Parents {
     async fn record_preservation(
         &self,
         policy: &Policy,
-        instances: impl Iterator<Item = &Value>,
+        instances: impl Iterator<Item = &Owner>,
     ) -> Result<(), Error> {
         let wanted = preserves(policy).then_some("true");
         let patch = json!({"metadata": {"annotations": {INSTANCE_PRESERVED: wanted}}});
-        for instance in instances.filter(|it| !it.is_null() && !object::is_deleting(it)) {
-            if object::annotation(instance, INSTANCE_PRESERVED) != wanted {
-                self.merge(&ObjectKey::of(instance), &patch).await?;
+        for instance in instances.filter(|instance| !instance.is_deleting()) {
+            if instance.annotation(INSTANCE_PRESERVED) != wanted {
+                self.merge(&instance.key, &patch).await?;
             }
         }
         Ok(())
@@ -244,7 +243,8 @@ impl Parents {
         let policy = self.hub.fleet.instance_policy(parent);
         let clusters = self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters());
         let policy = policy.as_ref();
-        let instances = &self.instances(&ObjectKey::of(parent));
+        let parent = &Owner::of(parent.clone());
+        let instances = &self.instances(&parent.key);
         let dropped = &self.dropped(policy, instances, false);
         let seen = Observed {
             parent,
@@ -255,7 +255,7 @@ impl Parents {
             is_recovering: false,
         };
         let mut approved = parent.clone();
-        approved["metadata"]["annotations"][APPROVE_DELETIONS] = "true".into();
+        approved.metadata.annotations.insert(APPROVE_DELETIONS.to_owned(), "true".to_owned());
         let plan = decide(&seen);
         let later = decide(&Observed { parent: &approved, ..seen });
         let mut targets = Targets::of_parent(&self.hub);
@@ -269,7 +269,7 @@ impl Parents {
         let all = selected.filter_map(|cluster| {
             let staged = match versions {
                 Versions::Newest => None,
-                Versions::Staged => self.hub.fleet.staged(parent, cluster),
+                Versions::Staged => self.hub.fleet.staged(&parent.stored, cluster),
             };
             let is_absent = staged.as_ref().is_some_and(|it| it.parent.is_none());
             let manifest = || self.manifest(parent, cluster, staged, &mut targets);
@@ -293,24 +293,23 @@ impl Parents {
 
     async fn report(
         &self,
-        key: &ObjectKey,
-        parent: &Value,
+        parent: &Owner,
         plan: &Plan,
         instances: &status::Instances,
     ) -> Result<(), Error> {
+        let key = &parent.key;
         let status = status::of(parent, plan, instances, (self.hub.now)());
         let ready = object::condition_in(&status, condition::READY);
         locks::lock(&self.pace).set_ready(key, ready.is_some_and(|it| it["status"] == "True"));
         let Some(written) = live::write_status(&self.hub, key, status).await? else {
             return Ok(());
         };
-        let [before, now] =
-            [&parent["status"], &written].map(|it| object::condition_in(it, condition::READY));
-        let now = now.filter(|it| it["status"] != "Unknown");
-        if let Some(now) = now.filter(|now| before.is_none_or(|it| it["reason"] != now["reason"])) {
+        let now = object::condition_in(&written, condition::READY);
+        let now = now.filter(|ready| ready["status"] != "Unknown");
+        if let Some(now) = now.filter(|ready| ready["reason"] != parent.ready_reason()) {
             let [reason, message] =
                 ["/reason", "/message"].map(|it| object::text(now, it).to_owned());
-            let event = Event::about(parent, now["status"] != "True", reason, message);
+            let event = Event::about(&parent.stored, now["status"] != "True", reason, message);
             self.hub
                 .events
                 .record(event.with_revision(object::text(&written, "/lastAttemptedRevision")));
@@ -319,17 +318,13 @@ impl Parents {
     }
 
     /// Sets or removes the condition of an object that stays with the fleet. Returns whether it did.
-    async fn report_refusal(
-        &self,
-        key: &ObjectKey,
-        object: &Value,
-        is_asked: bool,
-    ) -> Result<bool, Error> {
+    async fn report_refusal(&self, owner: &Owner, is_asked: bool) -> Result<bool, Error> {
         const RUNS_FOR_FLEET: &str = "RunsForFleet";
-        if object::condition(object, condition::INSTANCES).is_some() == is_asked {
+        let Owner { key, stored, .. } = owner;
+        if owner.condition(condition::INSTANCES).is_some() == is_asked {
             return Ok(false);
         }
-        let mut conditions = status::conditions(object);
+        let mut conditions = owner.status.conditions.clone();
         conditions.retain(|it| it.kind != condition::INSTANCES);
         if is_asked {
             let message = format!(
@@ -339,7 +334,7 @@ impl Parents {
             );
             let refusal = Condition::new(condition::INSTANCES, false, RUNS_FOR_FLEET, &message);
             set_condition(&mut conditions, refusal, (self.hub.now)());
-            self.hub.events.record(Event::about(object, true, RUNS_FOR_FLEET, message));
+            self.hub.events.record(Event::about(stored, true, RUNS_FOR_FLEET, message));
         }
         let status = json!({"conditions": conditions});
         if let Some(written) = self.hub.patch_status(&self.kind.api_version(), key, &status).await?
@@ -350,35 +345,31 @@ impl Parents {
     }
 
     /// Deletes the instances, and lets the parent go. It waits for no cluster.
-    async fn finish(&self, key: &ObjectKey, parent: &Value) -> Result<Option<Requeue>, Error> {
-        let policy = self.hub.fleet.instance_policy(parent);
-        if let Some(policy) = &policy {
-            self.record_preservation(policy, stages::instances(&self.hub.cache, key).iter())
-                .await?;
+    async fn finish(&self, parent: &Owner) -> Result<Option<Requeue>, Error> {
+        let instances = stages::instances(&self.hub.cache, &parent.key);
+        let instances: Vec<Owner> = instances.into_iter().map(Owner::of).collect();
+        if let Some(policy) = &self.hub.fleet.instance_policy(&parent.stored) {
+            self.record_preservation(policy, instances.iter()).await?;
         }
-        let keeps_objects = parent["spec"]["suspend"] == true;
-        let request = request::of_parent(&self.hub, &Owner::of(parent.clone()));
-        for instance in stages::instances(&self.hub.cache, key) {
-            request::pass_on(&self.hub, key, &request, &ObjectKey::of(&instance));
-            delete(&self.hub, &ObjectKey::of(&instance), keeps_objects).await?;
+        let keeps_objects = parent.spec.suspend;
+        let request = request::of_parent(&self.hub, parent);
+        for instance in &instances {
+            request::pass_on(&self.hub, &parent.key, &request, &instance.key);
+            delete(&self.hub, &instance.key, keeps_objects).await?;
         }
-        self.set_finalizer(key, parent, false).await?;
+        self.set_finalizer(parent, false).await?;
         Ok(Some(None))
     }
 
-    async fn set_finalizer(
-        &self,
-        key: &ObjectKey,
-        parent: &Value,
-        holds: bool,
-    ) -> Result<(), Error> {
-        let mut all = kogge_model::json::strings(&parent["metadata"]["finalizers"]);
+    async fn set_finalizer(&self, parent: &Owner, holds: bool) -> Result<(), Error> {
+        let Owner { key, metadata, .. } = parent;
+        let mut all = metadata.finalizers.clone();
         if all.iter().any(|it| it == FLUX_FINALIZER) == holds {
             return Ok(());
         }
         all.retain(|it| it != FLUX_FINALIZER);
         all.extend(holds.then(|| FLUX_FINALIZER.to_owned()));
-        let version = object::resource_version(parent);
+        let version = &metadata.resource_version;
         self.merge(key, &json!({"metadata": {"finalizers": all, "resourceVersion": version}}))
             .await
             .map(drop)

@@ -6,12 +6,11 @@ use jiff::Timestamp;
 use kogge_api::{Condition, ConditionStatus, Message, condition, reason, set_condition};
 use kogge_flux_core::{caveats, stages};
 use kogge_model::{
-    object,
     text::{count, cut, list},
     well_known::REQUESTED_AT,
 };
+use kogge_owners::owner::{Owner, OwnerStatus};
 use kogge_sync::gate::Wait;
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::decide::Plan;
@@ -21,16 +20,15 @@ const BY_POLICY: &str = "ByPolicy";
 /// The characters of an instance's message that its parent quotes.
 const MAX_QUOTED: usize = 500;
 const MOST_NAMED: usize = 5;
-/// The fields that a parent has if all its instances agree on them.
-const REVISIONS: [&str; 2] = ["lastAppliedRevision", "lastAttemptedRevision"];
+const UNREPORTED: &str = "its instance has not reported yet";
 
-/// By cluster: the instance, or the reason why it could not be written. Null stands for an instance
+/// By cluster: the instance, or the reason why it could not be written. `None` stands for an instance
 /// that a staged rollout holds back.
-pub(super) type Instances = BTreeMap<String, Result<Value, String>>;
+pub(super) type Instances = BTreeMap<String, Result<Option<Owner>, String>>;
 
-pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timestamp) -> Value {
-    let generation = object::count(parent, "/metadata/generation");
-    let mut conditions = conditions(parent);
+pub(super) fn of(parent: &Owner, plan: &Plan, instances: &Instances, now: Timestamp) -> Value {
+    let generation = parent.metadata.generation;
+    let mut conditions = parent.status.conditions.clone();
     let (holds, why, mut message) = ready(plan, instances);
     message.text.extend(plan.later.iter().map(|it| format!("; {it}")));
     let found: Vec<_> = condition::CAVEATS.iter().filter_map(|it| caveat(it, instances)).collect();
@@ -48,33 +46,40 @@ pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timest
         set_condition(&mut conditions, it.observed(generation), now);
     }
     let mut status = json!({"observedGeneration": generation, "conditions": conditions});
-    if let Some(request) = object::annotation(parent, REQUESTED_AT) {
+    if let Some(request) = parent.annotation(REQUESTED_AT) {
         status["lastHandledReconcileAt"] = request.into();
     }
-    for field in REVISIONS {
-        let mut all = instances.values().map(|it| it.as_ref().ok()?["status"][field].as_str());
-        if let Some(first) = all.next().flatten().filter(|first| all.all(|it| it == Some(*first))) {
-            status[field] = first.into();
-        }
+    if let Some(revision) = common(instances, |status| &status.last_applied_revision) {
+        status["lastAppliedRevision"] = revision.into();
+    }
+    if let Some(revision) = common(instances, |status| &status.last_attempted_revision) {
+        status["lastAttemptedRevision"] = revision.into();
     }
     status
+}
+
+/// The value of a field on which all instances agree.
+fn common(instances: &Instances, field: fn(&OwnerStatus) -> &str) -> Option<&str> {
+    let mut all = instances.values().map(|instance| Some(field(&stored(instance)?.status)));
+    let first = all.next()??;
+    (!first.is_empty() && all.all(|other| other == Some(first))).then_some(first)
+}
+
+fn stored(instance: &Result<Option<Owner>, String>) -> Option<&Owner> {
+    instance.as_ref().ok()?.as_ref()
 }
 
 /// The condition of the first instance in which it is false.
 fn caveat(kind: &str, instances: &Instances) -> Option<Condition> {
     let mut all = instances.iter().filter_map(|(cluster, instance)| {
-        let found = object::condition(instance.as_ref().ok()?, kind)?;
-        (found["status"] == "False").then_some((cluster, found))
+        let found = stored(instance)?.condition(kind)?;
+        (found.status == ConditionStatus::False).then_some((cluster, found))
     });
     let (cluster, first) = all.next()?;
     let clusters = list([cluster].into_iter().chain(all.map(|(other, _)| other)), MOST_NAMED);
     let others = if clusters == *cluster { String::new() } else { format!("{clusters}; on ") };
-    let message = format!("{others}{cluster}: {}", object::text(first, "/message"));
-    Some(Condition::new(kind, false, object::text(first, "/reason"), message))
-}
-
-pub(super) fn conditions(object: &Value) -> Vec<Condition> {
-    Vec::deserialize(&object["status"]["conditions"]).unwrap_or_default()
+    let message = format!("{others}{cluster}: {}", first.message);
+    Some(Condition::new(kind, false, &first.reason, message))
 }
 
 fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str, Message) {
@@ -120,7 +125,7 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
     } else if *has_failed {
         failed(reason::INSTANCE_FAILED, message)
     } else {
-        let own = instances[*cluster].as_ref().ok().and_then(reason_at_gate);
+        let own = stored(&instances[*cluster]).and_then(reason_at_gate);
         let why = plan.behind.get(*cluster).map(Wait::reason).or(own);
         (
             ConditionStatus::Unknown,
@@ -130,49 +135,50 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
     }
 }
 
-fn reason_at_gate(instance: &Value) -> Option<&str> {
-    let why = object::text(object::condition(instance, condition::READY)?, "/reason");
-    reason::is_at_gate(why).then_some(why)
+fn reason_at_gate(instance: &Owner) -> Option<&str> {
+    Some(instance.ready_reason()).filter(|why| reason::is_at_gate(why))
 }
 
 /// Returns whether an instance that is not ready has failed, and its message.
-fn fault(instance: &Result<Value, String>) -> Option<(bool, Message)> {
-    instance.as_ref().map_or_else(|why| Some((true, why.into())), fault_of_stored)
+fn fault(instance: &Result<Option<Owner>, String>) -> Option<(bool, Message)> {
+    match instance {
+        Ok(Some(instance)) => fault_of_stored(instance),
+        Ok(None) => Some((false, UNREPORTED.into())),
+        Err(why) => Some((true, why.into())),
+    }
 }
 
-pub(super) fn counts_as_ready(instance: &Value) -> bool {
+pub(super) fn counts_as_ready(instance: &Owner) -> bool {
     fault_of_stored(instance).is_none()
 }
 
-fn fault_of_stored(instance: &Value) -> Option<(bool, Message)> {
-    let status = &instance["status"];
-    let is_current = instance["metadata"]["generation"] == status["observedGeneration"]
-        && object::annotation(instance, REQUESTED_AT)
-            .is_none_or(|it| status["lastHandledReconcileAt"] == it);
+fn fault_of_stored(instance: &Owner) -> Option<(bool, Message)> {
+    let is_current = instance.metadata.generation == instance.status.observed_generation
+        && instance.new_run_request().is_none();
     let waits = |why: &str| Some((false, why.into()));
-    let quoted =
-        |ready: &Value| Condition::deserialize(ready).map(|it| it.to_message()).unwrap_or_default();
-    match object::condition(instance, condition::READY) {
-        Some(ready) if object::is_deleting(instance) && reason_at_gate(instance).is_some() => {
-            Some((false, quoted(ready)))
+    match instance.condition(condition::READY) {
+        Some(ready) if instance.is_deleting() && reason_at_gate(instance).is_some() => {
+            Some((false, ready.to_message()))
         }
-        _ if object::is_deleting(instance) => waits("its instance is being deleted"),
-        _ if instance["spec"]["suspend"] == true => waits("its instance is suspended"),
-        Some(ready) if is_current && ready["status"] == "True" && stages::is_handled(instance) => {
+        _ if instance.is_deleting() => waits("its instance is being deleted"),
+        _ if instance.spec.suspend => waits("its instance is suspended"),
+        Some(ready) if is_current && ready.is_true() && stages::is_handled(&instance.stored) => {
             None
         }
-        Some(ready) if ready["status"] != "True" => {
-            let why = object::text(ready, "/reason");
-            let is_wait = reason::is_wait(why) || why == reason::SOURCE_NOT_READY;
-            let has_failed = is_current && ready["status"] == "False" && !is_wait;
-            Some((has_failed, quoted(ready)))
+        Some(ready) if !ready.is_true() => {
+            let is_wait =
+                reason::is_wait(&ready.reason) || ready.reason == reason::SOURCE_NOT_READY;
+            let has_failed = is_current && ready.status == ConditionStatus::False && !is_wait;
+            Some((has_failed, ready.to_message()))
         }
-        _ => waits("its instance has not reported yet"),
+        _ => waits(UNREPORTED),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use kogge_model::object;
+
     use super::*;
 
     fn instance(status: &str, why: &str, observed: i64) -> Value {
@@ -183,9 +189,13 @@ mod tests {
 
     #[track_caller]
     fn check(other: Result<Value, String>, want: &str) {
-        let instances = [("a".into(), Ok(instance("True", "", 2))), ("b".into(), other)].into();
+        let typed = |instance| Some(Owner::of(instance));
+        let instances =
+            [("a".into(), Ok(typed(instance("True", "", 2)))), ("b".into(), other.map(typed))]
+                .into();
+        let parent = Owner::of(json!({}));
         let status =
-            json!({"status": of(&json!({}), &Plan::default(), &instances, Timestamp::UNIX_EPOCH)});
+            json!({"status": of(&parent, &Plan::default(), &instances, Timestamp::UNIX_EPOCH)});
         let ready = object::condition(&status, condition::READY).unwrap();
         let [holds, message] = ["/status", "/message"].map(|it| object::text(ready, it));
         let revision = object::text(&status, "/status/lastAppliedRevision");

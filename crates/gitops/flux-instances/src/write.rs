@@ -13,22 +13,13 @@ use kogge_flux_core::{
     context::Staged,
     stages::{self, REQUESTS},
 };
-use kogge_model::{
-    ObjectKey, object,
-    secrets::without_values_of,
-    well_known::{APPROVE_DELETIONS, REQUESTED_AT},
-};
-use kogge_owners::{lineage::key_on, tenancy::Cause};
+use kogge_model::{ObjectKey, object, secrets::without_values_of, well_known::APPROVE_DELETIONS};
+use kogge_owners::{lineage::key_on, owner::Owner, tenancy::Cause};
 use kogge_placement::{Cluster, variables};
 use kogge_sync::canonical;
 use serde_json::{Map, Value, json};
 
-use super::{
-    Parents,
-    decide::{Plan, is_approved},
-    manifest, status,
-    triggers::Targets,
-};
+use super::{Parents, decide::Plan, manifest, status, triggers::Targets};
 
 const MANAGER: &str = "kogge-instances";
 /// The annotation with the hash of an instance's manifest.
@@ -39,9 +30,9 @@ const ONLY_SUSPENDED: &str = "suspended";
 impl Parents {
     pub(super) async fn write_all(
         &self,
-        parent: &Value,
+        parent: &Owner,
         plan: &mut Plan,
-        instances: &BTreeMap<String, Value>,
+        mut instances: BTreeMap<String, Owner>,
     ) -> Result<status::Instances, Error> {
         let clusters = self.hub.fleet.clusters();
         let mut targets = Targets::of_parent(&self.hub);
@@ -49,39 +40,43 @@ impl Parents {
         let mut withheld = status::Instances::new();
         for cluster in clusters.iter().filter(|it| plan.clusters.binary_search(&it.name).is_ok()) {
             let name = &cluster.name;
-            let staged = self.hub.fleet.staged(parent, cluster);
-            let stored = instances.get(name);
+            let staged = self.hub.fleet.staged(&parent.stored, cluster);
+            let stored = instances.remove(name);
             if let Some(wait) = staged.as_ref().and_then(|it| it.wait.clone()) {
                 plan.without_instance.extend(stored.is_none().then(|| name.clone()));
                 plan.behind.entry(name.clone()).or_insert(wait);
             }
             let is_withheld = staged.as_ref().is_some_and(|it| it.parent.is_none());
             if is_withheld && stored.is_none() {
-                withheld.insert(name.clone(), Ok(Value::Null));
+                withheld.insert(name.clone(), Ok(None));
                 continue;
             }
             let manifest = self.manifest(parent, cluster, staged, &mut targets);
             let manifest = (plan.refusal.is_none() && !is_withheld).then_some(manifest);
             writes.push(self.write(parent, name, stored, manifest));
         }
-        targets.record(&ObjectKey::of(parent));
-        join_all(writes).await.into_iter().chain(withheld.into_iter().map(Ok)).collect()
+        targets.record(&parent.key);
+        let mut all = withheld;
+        for written in join_all(writes).await {
+            let (cluster, instance) = written?;
+            all.insert(cluster, instance.map(Some));
+        }
+        Ok(all)
     }
 
     pub(super) fn manifest(
         &self,
-        parent: &Value,
+        parent: &Owner,
         cluster: &Cluster,
         staged: Option<Staged>,
         targets: &mut Targets<'_>,
     ) -> Result<Value, String> {
-        let name = object::name(parent);
-        let namespace = object::namespace(parent);
+        let ObjectKey { name, namespace, .. } = &parent.key;
         let (mut it, overrides, stage) = match staged {
             Some(Staged { parent: Some(it), overrides, stage, .. }) => (it, overrides, Some(stage)),
-            _ => (stages::content(parent), self.hub.fleet.overrides(&ObjectKey::of(parent)), None),
+            _ => (stages::content(&parent.stored), self.hub.fleet.overrides(&parent.key), None),
         };
-        it["spec"]["suspend"] = (parent["spec"]["suspend"] == true).into();
+        it["spec"]["suspend"] = parent.spec.suspend.into();
         variables::substitute_all(&mut it["spec"], cluster)?;
         let mut it = manifest::overridden(it, &overrides, cluster, namespace)?;
         if it["spec"]["suspend"] != true {
@@ -91,7 +86,7 @@ impl Parents {
         manifest::for_cluster(&mut it, &cluster.name, namespace, |key| {
             targets.is_own(key, &cluster.name)
         });
-        it["metadata"]["annotations"][INSTANCE_OF] = name.into();
+        it["metadata"]["annotations"][INSTANCE_OF] = name.as_str().into();
         let stored = self.hub.cache.get(&ObjectKey::of(&it)).filter(|it| it.mentions(FOUND));
         if let Some(settings) = stored.and_then(|it| Settings::recorded(&it.unmanaged())) {
             settings.merge_into(&mut it);
@@ -106,38 +101,40 @@ impl Parents {
     /// Applies the manifest of one cluster if it has changed, and passes on new requests.
     async fn write(
         &self,
-        parent: &Value,
+        parent: &Owner,
         cluster: &str,
-        stored: Option<&Value>,
+        stored: Option<Owner>,
         manifest: Option<Result<Value, String>>,
-    ) -> Result<(String, Result<Value, String>), Error> {
-        let key = key_on(cluster, &ObjectKey::of(parent));
+    ) -> Result<(String, Result<Owner, String>), Error> {
+        let key = key_on(cluster, &parent.key);
         let has_manifest = matches!(manifest, Some(Ok(_)));
-        let stored = match stored.and_then(|it| suspension(parent, it, has_manifest)) {
-            Some(patch) => Some(self.merge(&key, &patch).await?),
-            None => stored.cloned(),
-        };
+        let stored =
+            match stored.as_ref().and_then(|instance| suspension(parent, instance, has_manifest)) {
+                Some(patch) => Some(Owner::of(self.merge(&key, &patch).await?)),
+                None => stored,
+            };
         let written = match (stored, manifest) {
             (_, Some(Err(why))) => Err(why),
             (None, _) if self.hub.cache.get(&key).is_some() => {
                 Err(format!("{key} exists, and is no instance of this one; rename one of them"))
             }
             (Some(stored), Some(Ok(new)))
-                if object::is_deleting(&stored)
+                if stored.is_deleting()
                     || [object::annotation(&new, HASH), Some(ONLY_SUSPENDED)]
-                        .contains(&object::annotation(&stored, HASH)) =>
+                        .contains(&stored.annotation(HASH)) =>
             {
                 Ok(stored)
             }
-            (_, Some(Ok(new))) => self.apply(parent, &new).await?,
+            (_, Some(Ok(new))) => self.apply(&parent.stored, &new).await?.map(Owner::of),
             (stored, None) => stored.ok_or_else(|| "it has no instance".to_owned()),
         };
-        let requests = written.as_ref().map(|it| requests(parent, it)).unwrap_or_default();
+        let requests =
+            written.as_ref().map(|instance| requests(parent, instance)).unwrap_or_default();
         if requests.is_empty() {
             return Ok((cluster.to_owned(), written));
         }
         let merged = self.merge(&key, &json!({"metadata": {"annotations": requests}})).await?;
-        Ok((cluster.to_owned(), Ok(merged)))
+        Ok((cluster.to_owned(), Ok(Owner::of(merged))))
     }
 
     /// The inner error is a refusal that the user has to fix.
@@ -166,11 +163,11 @@ impl Parents {
 }
 
 /// The patch that suspends an instance without a manifest, or that ends such a suspension.
-fn suspension(parent: &Value, instance: &Value, has_manifest: bool) -> Option<Value> {
-    let (suspend, hash) = if parent["spec"]["suspend"] != true {
-        object::annotation(instance, HASH).filter(|it| *it == ONLY_SUSPENDED)?;
+fn suspension(parent: &Owner, instance: &Owner, has_manifest: bool) -> Option<Value> {
+    let (suspend, hash) = if !parent.spec.suspend {
+        instance.annotation(HASH).filter(|it| *it == ONLY_SUSPENDED)?;
         (None, "")
-    } else if has_manifest || instance["spec"]["suspend"] == true {
+    } else if has_manifest || instance.spec.suspend {
         return None;
     } else {
         (Some(true), ONLY_SUSPENDED)
@@ -179,13 +176,10 @@ fn suspension(parent: &Value, instance: &Value, has_manifest: bool) -> Option<Va
 }
 
 /// The new requests of a parent, and its approval if the instance waits for one.
-fn requests(parent: &Value, instance: &Value) -> Map<String, Value> {
-    let request = object::annotation(parent, REQUESTED_AT);
-    let is_new = request.is_some_and(|it| parent["status"]["lastHandledReconcileAt"] != it);
-    let ready = object::condition(instance, condition::READY);
-    let approves =
-        is_approved(parent) && ready.is_some_and(|it| it["reason"] == condition::PRUNE_HELD);
+fn requests(parent: &Owner, instance: &Owner) -> Map<String, Value> {
+    let is_new = parent.new_run_request().is_some();
+    let approves = parent.is_approved() && instance.ready_reason() == condition::PRUNE_HELD;
     let names =
         REQUESTS.into_iter().filter(|_| is_new).chain(approves.then_some(APPROVE_DELETIONS));
-    names.filter_map(|it| Some((it.to_owned(), object::annotation(parent, it)?.into()))).collect()
+    names.filter_map(|name| Some((name.to_owned(), parent.annotation(name)?.into()))).collect()
 }

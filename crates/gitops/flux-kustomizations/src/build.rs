@@ -20,7 +20,11 @@ use kogge_flux_instances::children;
 use kogge_flux_sources::source::time_until_fetch;
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
-use kogge_owners::{kinds::is_kogges, lineage::release_of, owner::is_owner};
+use kogge_owners::{
+    kinds::is_kogges,
+    lineage::release_of,
+    owner::{Owner, is_owner},
+};
 use kogge_sync::inventory::{Id, refers_to};
 
 use super::{
@@ -259,8 +263,8 @@ impl KustomizationController {
 
     /// Such an instance renders its old spec, and its next one may have other objects.
     fn awaits_stage(&self, key: &ObjectKey) -> bool {
-        let stored = self.hub.cache.value(key);
-        stored.is_some_and(|stored| kogge_flux_removal::awaits_stage(&self.hub, &stored))
+        let owner = Owner::find(&self.hub.cache, key);
+        owner.is_some_and(|owner| kogge_flux_removal::awaits_stage(&self.hub, &owner))
     }
 
     /// The stages of two owners may give them different revisions of one source.

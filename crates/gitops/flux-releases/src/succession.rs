@@ -21,6 +21,7 @@ use kogge_flux_core::{
 };
 use kogge_flux_removal as removal;
 use kogge_model::{ObjectKey, locks, object};
+use kogge_owners::owner::Owner;
 use kogge_release::{Obstacle, Stored, Target};
 
 use super::{Subject, children, key_of, windows::obstacle};
@@ -84,10 +85,11 @@ pub(super) fn await_successor(subject: &Subject, uninstalls: bool) -> Result<(),
         if key == *me || wanted != Some(Target::present(it)) || subject.is_approved() {
             continue;
         }
-        let other = stored.value();
+        let other = Owner::of(stored.value());
         // The next one writes the instances of its chart only when it is ready.
-        let is_awaited = uninstalls || has_children && !object::is_true(&other, condition::READY);
-        if is_awaited && !is_leaving(&to.hub, &other) && !is_parent(&to.hub, &other) {
+        let is_awaited =
+            uninstalls || has_children && !object::is_true(&other.stored, condition::READY);
+        if is_awaited && !is_leaving(&to.hub, &other) && !is_parent(&to.hub, &other.stored) {
             let why = format!("until {} has taken the release over", named(&key));
             return Err(obstacle(removal::wait(me, &why)));
         }

@@ -22,6 +22,6 @@ pub(super) fn awaited(hub: &Context, owner: &Owner) -> Option<String> {
     let is_dependent =
         |other: &&Owner| other.dependencies().contains(&owner.key) && !needed.contains(&other.key);
     let mut dependents = neighbours.iter().filter(is_dependent);
-    let found = dependents.find(|other| is_early || is_leaving(hub, &other.stored))?;
+    let found = dependents.find(|other| is_early || is_leaving(hub, other))?;
     Some(format!("for the removal of {}, which depends on this one", named(&found.key)))
 }

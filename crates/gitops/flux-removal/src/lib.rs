@@ -56,14 +56,12 @@ const MOST_NAMED: usize = 5;
 
 /// Whether a deleted Kustomization or HelmRelease leaves its objects running.
 pub fn keeps_objects(hub: &Context, owner: &Owner) -> bool {
-    let parent = lineage::parent_of(&owner.stored).and_then(|key| Owner::find(&hub.cache, &key));
-    let parent = parent.filter(|parent| !parent.is_deleting());
+    let parent = owner.parent(&hub.cache).filter(|parent| !parent.is_deleting());
     let created = owner.metadata.creation_timestamp;
     let has_new_parent = parent.as_ref().is_some_and(|it| it.metadata.creation_timestamp > created);
-    let mark = owner.metadata.annotations.get(INSTANCE_PRESERVED).map(String::as_str);
+    let mark = owner.annotation(INSTANCE_PRESERVED);
     // After the revert of a rename, the next owner is a new object with this very name.
-    let returns =
-        mark == Some(RETURNS) || has_new_parent && !leaving::is_dropped(hub, &owner.stored);
+    let returns = mark == Some(RETURNS) || has_new_parent && !leaving::is_dropped(hub, owner);
     // A policy preserves the objects only at the deletion of the parent.
     let is_preserved = mark == Some("true") && (parent.is_none() || has_new_parent);
     let is_replaced = returns || is_name_awaited(hub, owner);
@@ -76,7 +74,7 @@ fn is_name_awaited(hub: &Context, owner: &Owner) -> bool {
     let Some(instance) = owner.instance() else { return false };
     if lineage::parent_of(&owner.stored).is_some() {
         let stays = |writer: &ObjectKey| {
-            hub.cache.unmanaged(writer).is_some_and(|it| !leaving::is_leaving(hub, &it))
+            Owner::find(&hub.cache, writer).is_some_and(|writer| !leaving::is_leaving(hub, &writer))
         };
         return hub.removals.writers_awaiting(&owner.key).iter().any(stays);
     }

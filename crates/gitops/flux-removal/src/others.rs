@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{self, whole_seconds},
-    flux::{Instance, InstanceStage, OpenRequest},
+    flux::{InstanceStage, OpenRequest},
     reason,
 };
 use kogge_flux_core::{
@@ -85,7 +85,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn counts(&self, other: &Owner) -> bool {
-        !programs::is_held(&other.stored) && !leaving::is_leaving(self.hub, &other.stored)
+        !programs::is_held(&other.stored) && !leaving::is_leaving(self.hub, other)
     }
 
     /// An owner that applies objects itself.
@@ -126,7 +126,7 @@ impl Search<'_> {
         let unfetched = source.filter(|source| {
             !self.is_foreign(other) && self.sources.iter().any(|own| source.lacks_commit_of(own))
         });
-        let is_staged = awaits_stage(self.hub, &other.stored);
+        let is_staged = awaits_stage(self.hub, other);
         let is_pinned = !is_staged && self.is_pinned_before_request(other);
         if is_pinned || unfetched.is_some_and(|source| source.will_fetch) {
             return Some(Delay::OnItsWay);
@@ -290,9 +290,9 @@ impl Search<'_> {
 }
 
 /// Whether a rollout holds back a change of an instance's parent. The instance's spec may be outdated then.
-pub fn awaits_stage(hub: &Context, owner: &Value) -> bool {
-    let Some(instance) = Instance::of(owner) else { return false };
-    let parent = lineage::parent_of(owner).and_then(|key| hub.cache.value(&key));
+pub fn awaits_stage(hub: &Context, owner: &Owner) -> bool {
+    let Some(instance) = owner.instance() else { return false };
+    let parent = lineage::parent_of(&owner.stored).and_then(|key| hub.cache.value(&key));
     parent.is_some_and(|parent| is_kept_off(hub, &parent, instance.cluster, false))
 }
 
@@ -311,9 +311,9 @@ fn is_kept_off(hub: &Context, parent: &Value, cluster: &str, is_new: bool) -> bo
 fn only_namespace<'a>(hub: &Context, owner: &'a Owner) -> Option<&'a str> {
     // A chart may name any namespace, whereas that of a Kustomization overrides all others.
     let target = owner.target_namespace().filter(|_| !owner.is_release())?;
-    let parent = lineage::parent_of(&owner.stored).and_then(|key| Owner::find(&hub.cache, &key));
-    let may_change = parent.is_some_and(|parent| parent.target_namespace() != Some(target))
-        && awaits_stage(hub, &owner.stored);
+    let may_change =
+        owner.parent(&hub.cache).is_some_and(|parent| parent.target_namespace() != Some(target))
+            && awaits_stage(hub, owner);
     (!may_change).then_some(target)
 }
 

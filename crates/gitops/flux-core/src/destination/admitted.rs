@@ -7,11 +7,8 @@ use kogge_api::{flux::HelmRelease, kind::HELM_RELEASE, read};
 use kogge_client::Client;
 use kogge_dns::settings::published_by;
 use kogge_model::{ObjectKey, object};
-use kogge_owners::kinds;
-use kogge_sync::{
-    gate::{self, Change, Deletion, Pass, Request, Standing, Wait},
-    inventory::Id,
-};
+use kogge_owners::{kinds, lineage};
+use kogge_sync::gate::{self, Change, Deletion, Pass, Request, Standing, Wait};
 
 use super::{Destination, open};
 use crate::context::Context;
@@ -32,8 +29,7 @@ pub(super) fn namespaces_of(
     if standing.paused.is_empty() {
         return BTreeSet::new();
     }
-    let entries = object::items(owner, "/status/inventory/entries").iter();
-    let keys = entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key()));
+    let keys = lineage::inventory(owner);
     let mut all: BTreeSet<_> =
         keys.filter(|it| !kinds::runs_on_hub(&hub.cache, it)).map(|it| it.namespace).collect();
     if HELM_RELEASE.matches(&ObjectKey::of(owner))

@@ -6,6 +6,7 @@ use kogge_owners::{
     kinds,
     left::Left,
     lineage::{kustomization_of, release_of},
+    owner::Owner,
 };
 use kogge_sync::{data, marks::is_protected};
 use serde_json::Value;
@@ -33,11 +34,11 @@ pub(super) fn reason_to_keep_on_hub(
     // A commit may move the Namespace to an owner that does not exist yet, while others keep their PVCs in it.
     let is_others_data = |template: &Value| {
         let owner = release_of(template).or_else(|| kustomization_of(template));
-        let owner = owner.filter(|owner| owner != me).and_then(|owner| cache.unmanaged(&owner));
+        let owner = owner.filter(|owner| owner != me).and_then(|owner| Owner::find(cache, &owner));
         let key = ObjectKey::of(template);
         data::is_data(&data::marked(template, || None))
             && !kinds::is_kogges(&key)
-            && owner.is_some_and(|owner| !goes(&owner) && !is_leaving(hub, &owner))
+            && owner.is_some_and(|owner| !goes(&owner.stored) && !is_leaving(hub, &owner))
     };
     let stays = |template: Value| is_protected(&template) || is_others_data(&template);
     let (found, _) = content.iter().find(|(key, stored)| {

@@ -1,21 +1,16 @@
 //! Sums the health of instances: for the instance that has written them, and for their parent.
 
-use kogge_api::{
-    condition,
-    flux::LiveHealth,
-    kind::{HELM_RELEASE, KUSTOMIZATION},
-    reason,
-};
+use kogge_api::{condition, flux::LiveHealth, reason};
 use kogge_model::{
     ObjectKey,
-    object::{self, items, text},
+    object::{self, text},
     text::{count, cut, list},
 };
 use kogge_owners::{
     lineage,
+    owner::is_owner,
     place::{Outline, Place},
 };
-use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::Verdict;
@@ -59,11 +54,8 @@ pub(super) fn as_result(instance: &Value) -> (LiveHealth, String) {
 /// An instance is as healthy as the worst of the instances that it has written.
 pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Verdict {
     let me = ObjectKey::of(instance);
-    let entries = items(instance, "/status/inventory/entries").iter();
-    let keys = entries.filter_map(|it| Id::parse(text(it, "/id"))).map(|it| it.key());
-    let mut keys: Vec<_> = keys
-        .filter(|it| *it != me && (KUSTOMIZATION.matches(it) || HELM_RELEASE.matches(it)))
-        .collect();
+    let mut keys: Vec<_> =
+        lineage::inventory(instance).filter(|key| *key != me && is_owner(key)).collect();
     if !keys.is_empty() {
         // In a circle of instances, each would keep the fault of the other for ever.
         let writers: Vec<_> = lineage::writers(&hub.cache, instance).collect();

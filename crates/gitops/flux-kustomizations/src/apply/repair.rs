@@ -3,6 +3,7 @@
 use kogge_client::Error;
 use kogge_flux_core::{destination::Admitted, leaving::is_leaving, rules::ownership::predecessors};
 use kogge_model::ObjectKey;
+use kogge_owners::owner::Owner;
 use kogge_sync::applied::AppliedSet;
 
 use super::{Applier, MANAGER, Need};
@@ -32,7 +33,7 @@ impl Applier<'_> {
         let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
         // The repair for a leaving instance must not revert the changes of the next owner.
         let is_leaving =
-            self.hub.cache.unmanaged(self.me).is_some_and(|it| is_leaving(self.hub, &it));
+            Owner::find(&self.hub.cache, self.me).is_some_and(|me| is_leaving(self.hub, &me));
         let is_taken = |item: &Item| {
             let other = self.to.value(&item.key).and_then(|live| owner(&live));
             other.is_some_and(|it| it != *self.me) && !matches!(self.need(item), Need::Apply(_))

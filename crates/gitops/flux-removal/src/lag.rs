@@ -32,10 +32,10 @@ pub(super) struct Lag {
 }
 
 impl Lag {
-    pub fn is_behind(self) -> bool {
+    /// `is_by_hand`: a user has suspended the removed owner's writer, and deleted the owner.
+    pub fn is_behind(self, is_by_hand: bool) -> bool {
         if self.is_writer {
-            // A user suspends a writer in order to delete one of its children by hand.
-            return self.run != Run::Done && !self.is_suspended;
+            return self.run != Run::Done && !(self.is_suspended && is_by_hand);
         }
         self.run != Run::Done || self.delay.is_some()
     }
@@ -65,17 +65,18 @@ mod tests {
             (delayed(Delay::Held), Wait::No),
         ];
         for (lag, wait) in cases {
-            assert_eq!((lag.is_behind(), lag.wait(true)), (true, wait), "{lag:?}");
+            assert_eq!((lag.is_behind(false), lag.wait(true)), (true, wait), "{lag:?}");
         }
         assert_eq!(delayed(Delay::OnItsWay).wait(false), Wait::No);
-        assert!(!Lag::default().is_behind());
+        assert!(!Lag::default().is_behind(false));
     }
 
     #[test]
     fn writer_is_behind_only_with_a_run_of_its_own() {
         let writer = Lag { is_writer: true, delay: Some(Delay::Held), ..Lag::default() };
-        assert!(!writer.is_behind());
-        assert!(Lag { run: Run::Stuck, ..writer }.is_behind());
-        assert!(!Lag { run: Run::Stuck, is_suspended: true, ..writer }.is_behind());
+        assert!(!writer.is_behind(true));
+        assert!(Lag { run: Run::Stuck, ..writer }.is_behind(true));
+        let suspended = Lag { run: Run::Stuck, is_suspended: true, ..writer };
+        assert_eq!([true, false].map(|is_by_hand| suspended.is_behind(is_by_hand)), [false, true]);
     }
 }

@@ -63,11 +63,7 @@ pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<O
         if is_parent(hub, &other.stored) {
             all.extend(search.parent(other).filter(|_| owner.instance().is_some() || !is_foreign));
         } else if !is_foreign {
-            // It can bring a cluster templates or parents, but a broken one is no owner on that cluster.
-            let found = search.running(other);
-            let is_broken = found.wait == Wait::No
-                && matches!(found.progress, Progress::Behind | Progress::NeverRan);
-            all.extend((owner.place == Place::Hub || !is_broken).then_some(found));
+            all.extend(search.on_hub(other));
             all.extend(search.missing_children(other));
         }
     }
@@ -97,19 +93,39 @@ impl Search<'_> {
             is_suspended: other.spec.suspend,
             is_writer: self.request.writers.contains(&named(&other.key)),
         };
+        let is_behind = lag.is_behind(lag.is_writer && self.is_deleted_by_hand());
         // A commit may move a PVC to an owner that has no object in its namespace yet.
-        let may_get_objects = lag.is_behind() && self.can_be_in_request(other);
+        let may_get_objects = is_behind && self.can_be_in_request(other);
         let target = may_get_objects.then(|| only_namespace(self.hub, other)).flatten();
         let objects = other.objects().filter(|key| !is_kogges(key));
         OtherOwner {
             key: other.key.clone(),
-            progress: progress(other, self.arrival_at(source.as_ref()), lag.is_behind()),
+            progress: progress(other, self.arrival_at(source.as_ref()), is_behind),
             wait: lag.wait(may_get_objects),
             namespaces: objects.map(|key| key.namespace).chain(target.map(str::to_owned)).collect(),
             may_be_anywhere: may_get_objects && target.is_none()
                 || other.objects().any(|key| is_owner(&key)),
             is_writer: lag.is_writer,
         }
+    }
+
+    /// An owner on the hub, which can bring a cluster templates or parents.
+    fn on_hub(&self, other: &Owner) -> Option<OtherOwner> {
+        let found = self.running(other);
+        let is_stuck = found.wait == Wait::No
+            && matches!(found.progress, Progress::Behind | Progress::NeverRan);
+        if self.owner.place == Place::Hub || !is_stuck {
+            return Some(found);
+        }
+        // It is no owner on the instance's cluster, so it counts only for what this request may have given it.
+        self.can_be_in_request(other).then_some(OtherOwner { progress: Progress::Behind, ..found })
+    }
+
+    /// Whether a user has suspended a writer in order to delete the owner, which it would create again.
+    fn is_deleted_by_hand(&self) -> bool {
+        let stays = |above: &Owner| !above.is_deleting() && !is_parent(self.hub, &above.stored);
+        self.request.is_deletion
+            && upwards(self.hub, self.owner).find(stays).is_none_or(|writer| writer.spec.suspend)
     }
 
     fn run_of(&self, other: &Owner) -> Run {
@@ -206,9 +222,8 @@ impl Search<'_> {
         !self.is_foreign(other) && upwards(self.hub, other).any(is_common)
     }
 
-    /// Whether an owner belongs to another tenant.
     fn is_foreign(&self, other: &Owner) -> bool {
-        other.home() != self.owner.home() && self.hub.tenants.is_tenant(other.home())
+        is_foreign(self.hub, self.owner, other)
     }
 
     /// Whether another owner may write to a namespace of the removal.
@@ -287,6 +302,11 @@ impl Search<'_> {
         };
         Some(without_objects(parent.key.clone(), Progress::NeverRan, wait))
     }
+}
+
+/// Whether `other` belongs to another tenant than `owner`.
+pub(super) fn is_foreign(hub: &Context, owner: &Owner, other: &Owner) -> bool {
+    other.home() != owner.home() && hub.tenants.is_tenant(other.home())
 }
 
 /// Whether a rollout holds back a change of an instance's parent. The instance's spec may be outdated then.

@@ -83,6 +83,52 @@ fn data_passes_to_a_suspended_owner() {
 }
 
 #[test]
+fn data_of_an_instance_stays_for_a_suspended_owner_of_templates() {
+    let shop = Shop::with(&[("db", rest() + &data()), ("far", far())]);
+    shop.add("db", "");
+    shop.hub.apply(kustomization("far", "shop", "far", ""));
+    shop.shows_ready("far", "ReconciliationSucceeded");
+    set_suspended(&shop, true);
+    let before = shop.uid("pvc data");
+    shop.repository.commit(&[("db/all.yaml", rest()), ("far/all.yaml", far() + &data())]);
+    shop.hub.shows("get events -n kogge-system", "far has not applied its last change");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
+fn data_stays_for_an_owner_that_a_suspended_writer_has_yet_to_add() {
+    let owner = |name| policy(name, "", "") + &kustomization(name, "shop", name, "");
+    let shop = Shop::with(&[("far", owner("db")), ("db", rest() + &data())]);
+    shop.hub.apply(kustomization("far", "shop", "far", ""));
+    shop.cluster.shows("get pvc", "data");
+    set_suspended(&shop, true);
+    let before = shop.uid("pvc data");
+    let both = owner("db") + &owner("next");
+    shop.repository.commit(&[
+        ("db/all.yaml", rest()),
+        ("next/all.yaml", data()),
+        ("far/all.yaml", both),
+    ]);
+    shop.rig.pass_seconds(60);
+    set_suspended(&shop, false);
+    shop.cluster.shows("get pvc data --show-labels", "name=next");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
+fn owner_that_is_deleted_by_hand_below_a_suspended_writer_takes_its_data_along() {
+    let child = policy("db", "", "") + &kustomization("db", "shop", "db", "");
+    let shop = Shop::with(&[("far", child), ("db", rest() + &data())]);
+    shop.hub.apply(kustomization("far", "shop", "far", ""));
+    shop.cluster.shows("get pvc", "data");
+    set_suspended(&shop, true);
+    shop.commit("unrelated", &rest());
+    shop.rig.pass_seconds(30);
+    shop.delete("db");
+    shop.cluster.wait_gone("get pvc data");
+}
+
+#[test]
 fn data_stays_for_an_owner_that_was_broken_before() {
     let typo = "---\nkind: [typo";
     both_ways("shop", |shop| {

@@ -2,9 +2,9 @@
 //! a HelmRelease no longer has, and orders the end of a deleted one.
 //!
 //! Reading order: `request` (when the change began, and why) with `labels`, `others` (what else it has
-//! changed) with `lag`, `releases` and `commits`, `fates` (the call of the decision), `left` (the data that
-//! stays), and `applied` (the record that other removals read). A deleted owner then waits for its `dependents`,
-//! for the users of its names in `dns`, and last for the `ending` of its objects.
+//! changed) with `lag`, `releases`, `commits` and `inputs`, `fates` (the call of the decision), `left` (the data
+//! that stays), and `applied` (the record that other removals read). A deleted owner then waits for its
+//! `dependents`, for the users of its names in `dns`, and last for the `ending` of its objects.
 
 pub mod applied;
 mod commits;
@@ -12,6 +12,7 @@ mod dependents;
 mod dns;
 mod ending;
 mod fates;
+mod inputs;
 pub mod labels;
 mod lag;
 mod left;

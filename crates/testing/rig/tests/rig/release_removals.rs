@@ -112,6 +112,36 @@ fn data_stays_for_a_suspended_release_with_another_target_namespace() {
 }
 
 #[test]
+fn data_stays_for_a_release_that_has_yet_to_read_its_changed_values() {
+    let rest = config_map("default", "db", 1);
+    let values = |objects: &str| {
+        let metadata = json!({"name": "values", "namespace": "kogge-system"});
+        let data = json!({"values.yaml": json!({"objects": objects}).to_string()});
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data})
+            .to_string()
+    };
+    let files = [("db/all.yaml", &*(rest.clone() + &data())), ("values/all.yaml", &*values(""))];
+    let Some(fleet) = Fleet::or_skip(&files) else { return };
+    fleet.hub.apply(
+        kustomization("db", "shop", "db", "") + &kustomization("values", "shop", "values", ""),
+    );
+    let reader = release("next", "default", "", "valuesFrom: [{kind: ConfigMap, name: values}]");
+    fleet.hub.shows("get configmaps -n kogge-system", "values");
+    fleet.install("next", &reader.replace(r#"values: {"objects":""},"#, ""));
+    let cluster = fleet.host.cluster(0);
+    cluster.shows("get pvc", "data");
+    let before = cluster.get(UID);
+
+    // The time of a write has whole seconds.
+    fleet.host.pass(3);
+    fleet.repository.commit(&[("db/all.yaml", rest), ("values/all.yaml", values(&data()))]);
+    fleet.shows_left_data();
+    fleet.hub.annotate("helmrelease next -n kogge-system", "reconcile.fluxcd.io/requestedAt=now");
+    cluster.shows("get pvc data -o yaml", "meta.helm.sh/release-name");
+    assert_eq!(cluster.get(UID), before);
+}
+
+#[test]
 fn rollback_leaves_data_that_the_failed_upgrade_may_have_taken_over() {
     let Some(fleet) = Fleet::or_skip(&[]) else { return };
     let cluster = fleet.host.cluster(0);

@@ -135,7 +135,10 @@ fn data_stays_for_a_release_that_has_yet_to_read_its_changed_values() {
     // The time of a write has whole seconds.
     fleet.host.pass(3);
     fleet.repository.commit(&[("db/all.yaml", rest), ("values/all.yaml", values(&data()))]);
-    fleet.shows_left_data();
+    // The PVC is left, or passes on if the commit happens to start the release.
+    let inventory =
+        "get kustomization db -n kogge-system -o jsonpath=<{.status.inventory.entries[*].id}>";
+    fleet.hub.shows(inventory, "<default_db__ConfigMap>");
     fleet.hub.annotate("helmrelease next -n kogge-system", "reconcile.fluxcd.io/requestedAt=now");
     cluster.shows("get pvc data -o yaml", "meta.helm.sh/release-name");
     assert_eq!(cluster.get(UID), before);

@@ -91,6 +91,8 @@ pub struct Sample {
     pub missing: Option<&'static str>,
     /// For each pod of a Job: the Job's name with the index, and the pod's uid.
     pub runs: Vec<(String, String)>,
+    /// The uids of the pods whose owner is not kogge's.
+    pub released: Vec<String>,
 }
 
 pub fn has(cluster: &Api, kind: &str, name: &str) -> bool {
@@ -130,6 +132,11 @@ pub fn sample(cluster: &Api) -> Sample {
         missing: ["Service", "ConfigMap", "Secret"]
             .into_iter()
             .find(|it| has_pods && !has(cluster, it, "api")),
-        runs: pods.iter().filter(|pod| !is_released(pod)).filter_map(run).collect(),
+        runs: pods.iter().filter_map(run).collect(),
+        released: pods
+            .iter()
+            .filter(|pod| is_released(pod))
+            .map(|pod| object::uid(pod).to_owned())
+            .collect(),
     }
 }

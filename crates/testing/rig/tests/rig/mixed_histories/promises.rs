@@ -118,6 +118,8 @@ pub struct Promises {
     /// The uid of the first pod of each [run](application::Sample::runs). A run that has met the
     /// loss of a cluster has none.
     runs: BTreeMap<String, Option<String>>,
+    /// The uids of the pods that a cluster has run outside the fleet.
+    released_pods: BTreeSet<String>,
     /// The newest version that may have passed all stages.
     approved: usize,
     /// For each of the [`traffic::APPS`], the samples in a row in which its name led nowhere.
@@ -146,6 +148,7 @@ impl Promises {
             expected: Vec::new(),
             excuses: Excuses::default(),
             runs: BTreeMap::new(),
+            released_pods: BTreeSet::new(),
             approved: 0,
             astray: [0; 2],
             played: Vec::new(),
@@ -254,7 +257,11 @@ impl Promises {
                 self.tally.expect(WHOLE, sample.missing.is_none() || is_leaving(), facts);
             }
             let is_excused = self.tally.excuse(ONCE, self.excuses.has(Excuse::Lost));
-            for (run, pod) in sample.runs {
+            // They stay what they were when the hub takes their CronJob over again.
+            self.released_pods.extend(sample.released);
+            for (run, pod) in
+                sample.runs.into_iter().filter(|(_, pod)| !self.released_pods.contains(pod))
+            {
                 let first = self.runs.entry(run.clone()).or_insert_with(|| Some(pod.clone()));
                 first.take_if(|_| is_excused);
                 if let Some(first) = first {

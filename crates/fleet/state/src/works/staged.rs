@@ -94,7 +94,13 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             Some(_) if input.awaits_override(name, revision, &rendered.overridden) => {
                 hold(name, rendered);
             }
-            Some(_) if input.would_start(name) => input.withhold(name, revision, rendered),
+            Some((staged, _)) if input.would_start(name) => {
+                // A deleted Job has no work left to hold, and its removal has to wait as well.
+                if input.template.is_none() {
+                    transfer(name, staged, rendered);
+                }
+                input.withhold(name, revision, rendered);
+            }
             Some((staged, _)) => transfer(name, staged, rendered),
             None if rollout.is_for_windows() && input.moves_to(name) => {}
             None => input.withhold(name, revision, rendered),
@@ -229,7 +235,9 @@ impl StagingInput<'_> {
             return is_selected;
         }
         let reads_waiting_object = || self.cluster(cluster).is_some_and(self.reads_waiting_object);
-        !(self.has_copy)(cluster) && (is_selected || reads_waiting_object())
+        // The next commit may delete a Job that has not begun. The cluster's revision still has it.
+        let is_deleted = self.template.is_none();
+        !(self.has_copy)(cluster) && (is_selected || is_deleted || reads_waiting_object())
     }
 
     /// Returns the works for a stage with this revision, and the refusal of a quota. After a

@@ -218,8 +218,8 @@ fn charts_with_odd_seeds_keep_the_promises() {
 fn former_faults_stay_mended() {
     use Step::{
         AddOrRemoveClaims, AddOrRemoveNamespace, AddOrRemovePodAutoscaler, AddOrRemoveStages,
-        ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw, MoveTemplate, Rejoin,
-        RenameChild, RenameRoot, RestartHub, RunJob, Undo,
+        ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw, MoveTemplate,
+        PauseOrResume, Rejoin, RenameChild, RenameRoot, RestartHub, RunJob, Undo,
     };
     for history in [
         // The plan lacked the deletions of a takeover, and an instance that never ran did not go.
@@ -235,6 +235,14 @@ fn former_faults_stay_mended() {
             (Commit, 12),
             (FreezeOrThaw(0), 12),
             (CordonOrUncordon(0), 1),
+        ],
+        // Such a Job also started when the next commit deleted it.
+        &[
+            (PauseOrResume(0), 1),
+            (Commit, 12),
+            (FreezeOrThaw(0), 1),
+            (PauseOrResume(0), 12),
+            (Commit, 12),
         ],
         // A rename was undone and redone, and no successor existed for a moment.
         &[

@@ -13,6 +13,8 @@ pub struct Running {
     pub is_ready: bool,
     /// Some pods find no node.
     pub lacks_nodes: bool,
+    /// The numbers are those of its last report. Its pods may still serve behind a broken network.
+    pub is_dead: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -38,7 +40,10 @@ pub fn surplus(step: &Move<'_>) -> Shares {
     }
     let mut missing = missing(step);
     let mut all = Shares::new();
-    for (name, running) in step.running {
+    let mut old_copies: Vec<_> = step.running.iter().collect();
+    // No replica that is known to serve may stop for one on a dead cluster.
+    old_copies.sort_by_key(|(_, running)| running.is_dead);
+    for (name, running) in old_copies {
         let had = share_of(step.before, name).max(share_of(step.kept, name));
         let share = share_of(step.after, name);
         // A pod that restarts during the wait must not cost its replica for good.
@@ -136,6 +141,24 @@ mod tests {
     }
 
     #[test]
+    fn replicas_of_a_dead_cluster_are_the_last_to_be_kept() {
+        let mut running = running([2, 2]);
+        running.get_mut("a").unwrap().is_dead = true;
+        let kept_for = |replicas| {
+            surplus(&Move {
+                before: &shares([2, 2]),
+                kept: &Shares::new(),
+                after: &[("c".to_owned(), replicas)].into(),
+                running: &running,
+                is_divided: true,
+                max_unavailable: 1,
+            })
+        };
+        assert_eq!(kept_for(4), shares([2, 2]));
+        assert_eq!(kept_for(2), shares([0, 2]));
+    }
+
+    #[test]
     fn restart_of_a_kept_pod_ends_no_replica() {
         assert_eq!(divided([0, 4], [4, 0], [0, 4], [0, 0]), shares([4, 0]));
     }
@@ -144,8 +167,10 @@ mod tests {
     fn single_replica_stays_until_the_whole_new_copy_is_ready() {
         for (is_divided, available) in [(true, 0), (false, 1)] {
             let mut running = running([1, 0]);
-            running
-                .insert("b".to_owned(), Running { available, is_ready: false, lacks_nodes: true });
+            running.insert(
+                "b".to_owned(),
+                Running { available, lacks_nodes: true, ..Running::default() },
+            );
             let placed = &shares([0, 1]);
             let kept = &shares([1, 0]);
             let step = Move {

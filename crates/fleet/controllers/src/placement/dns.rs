@@ -36,7 +36,8 @@ pub(super) fn keep(
     for (name, why) in &seen.moving.dns_waits {
         let cluster = seen.clusters.iter().find(|it| it.name == *name);
         let stays = Presence::of(spec, name) != Presence::Placed
-            && cluster.is_some_and(|it| is_managed(it) && may_keep(template, spec, it))
+            && cluster
+                .is_some_and(|it| is_managed(it) && !it.is_dead() && may_keep(template, spec, it))
             && !(lacks_nodes && surplus.iter().any(|it| it.name == *name));
         if let Some(copy) = last_copy(seen, name).filter(|_| stays) {
             surplus.retain(|it| it.name != *name);

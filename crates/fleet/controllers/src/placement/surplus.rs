@@ -65,6 +65,7 @@ pub(super) fn observe(
             is_ready: copies::state_by(hub, reports, binding, name, report.as_ref())
                 == CopyState::Ready,
             lacks_nodes: reports.waiting_pods(key, name).is_some_and(|it| it.waiting > 0),
+            is_dead: seen.clusters.iter().any(|known| known.name == *name && known.is_dead()),
         }
     };
     names.map(|it| (it.clone(), running(it))).collect()
@@ -86,6 +87,8 @@ pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> V
     if spec.replicas.is_none() {
         // The Jobs of a new copy replace none of the old ones.
         running.retain(|name, _| !spec.is_placed_on(name));
+        // The new copy of a CronJob waits for the old one, which a dead cluster would never end.
+        running.retain(|name, _| seen.clusters.iter().any(|it| it.name == *name && !it.is_dead()));
     }
     let mut kept = surplus(&Move {
         before: &with_numbers(&stored.clusters),
@@ -121,14 +124,15 @@ fn with_numbers(clusters: &[TargetCluster]) -> Shares {
     clusters.iter().map(|it| (it.name.clone(), it.replicas.unwrap_or(1))).collect()
 }
 
-/// Whether old replicas may wait on a cluster as a surplus.
+/// Whether old replicas may wait on a cluster as a surplus. A dead cluster may return before the new ones
+/// are ready.
 pub(super) fn may_keep(template: &Value, spec: &BindingSpec, cluster: &Cluster) -> bool {
     let is_direct = spec.failover.as_ref().and_then(|it| it.cluster.as_ref()?.purge_mode)
         == Some(kogge_api::policy::PurgeMode::Directly);
     let has_task = spec.graceful_eviction_tasks.iter().any(|it| it.from_cluster == cluster.name);
     let is_forced =
         cluster.taints.iter().any(|it| it.key == CORDON_TAINT && it.value == FORCED_DRAIN);
-    !is_direct && !copies::stops_first(template) && !has_task && !cluster.is_dead() && !is_forced
+    !is_direct && !copies::stops_first(template) && !has_task && !is_forced
 }
 
 /// The replicas that an update of the workload may stop first.

@@ -217,9 +217,10 @@ fn charts_with_odd_seeds_keep_the_promises() {
 #[test]
 fn former_faults_stay_mended() {
     use Step::{
-        AddOrRemoveClaims, AddOrRemoveNamespace, AddOrRemovePodAutoscaler, AddOrRemoveStages,
-        ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw, MoveTemplate,
-        PauseOrResume, Rejoin, RenameChild, RenameRoot, RestartHub, RunJob, Undo,
+        AddApplication, AddOrRemoveClaims, AddOrRemoveNamespace, AddOrRemovePodAutoscaler,
+        AddOrRemoveStages, ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw,
+        MoveTemplate, PauseOrResume, Rejoin, RenameChild, RenameRoot, RestartHub, RunJob,
+        StopOrStartAgent, SwapMainCluster, Undo,
     };
     for history in [
         // The plan lacked the deletions of a takeover, and an instance that never ran did not go.
@@ -243,6 +244,14 @@ fn former_faults_stay_mended() {
             (FreezeOrThaw(0), 1),
             (PauseOrResume(0), 12),
             (Commit, 12),
+        ],
+        // A policy gave up a dead cluster, which returned and stopped its pods before the new ones served.
+        &[
+            (AddApplication(false), 1),
+            (DrainOrUncordon(1), 12),
+            (SwapMainCluster, 12),
+            (StopOrStartAgent(0), 40),
+            (SwapMainCluster, 12),
         ],
         // A rename was undone and redone, and no successor existed for a moment.
         &[

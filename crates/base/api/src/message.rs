@@ -2,6 +2,7 @@
 
 use std::{fmt, ops::Deref};
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::schema::HasSchema;
@@ -22,6 +23,9 @@ pub struct Details {
     /// Namespace that the wait is about.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
+    /// End of the freeze, or start of the next window, that the message names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
@@ -45,6 +49,7 @@ pub(crate) fn unboxed(details: Option<&Details>) -> &Details {
         command: String::new(),
         awaits: None,
         namespace: String::new(),
+        until: None,
     };
     details.unwrap_or(&NONE)
 }

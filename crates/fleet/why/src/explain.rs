@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition,
+    Condition, ConditionStatus, Details, condition, find_condition,
     flux::Kustomization,
     kind::CLUSTER,
     reason,
@@ -54,12 +54,34 @@ pub struct Explanation {
     pub routes: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Wait>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting_pods: Vec<WaitingPods>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub wrong: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<Event>,
+}
+
+/// The wait of a change at the gate of a cluster, for scripts. The text has its message in other lines.
+#[derive(Debug, Serialize)]
+pub struct Wait {
+    pub reason: String,
+    #[serde(flatten)]
+    pub details: Details,
+}
+
+impl Wait {
+    /// `None` for a condition that reports no such wait.
+    pub(crate) fn of(condition: &Condition) -> Option<Self> {
+        let is_wait =
+            reason::is_at_gate(&condition.reason) || condition.reason == condition::PRUNE_HELD;
+        is_wait.then(|| Self {
+            reason: condition.reason.clone(),
+            details: Details { cause: condition.cause().to_owned(), ..condition.details().clone() },
+        })
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -93,6 +115,7 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
             .iter()
             .filter_map(|(name, binding)| unbound(name, binding))
             .collect(),
+        wait: failed(&typed.binding.status.conditions, condition::FULLY_APPLIED).and_then(Wait::of),
         waiting_pods: waiting_pods(&observed.key, &observed.decisions),
         wrong: problems(observed, &typed, state),
         events: events(&observed.events),

@@ -20,7 +20,7 @@ mod text;
 
 pub use self::{
     cluster::{OnCluster, State},
-    explain::{Event, Explanation, explain},
+    explain::{Event, Explanation, Wait, explain},
     observed::{Observed, VolumeClaim, volume_claims},
     text::text,
 };

@@ -63,6 +63,8 @@ pub struct ChangeState {
     /// For the condition `Frozen`.
     pub reason: &'static str,
     pub message: String,
+    /// The end of the freeze or the start of the next window, if the cluster is closed. Another freeze may follow.
+    pub closed_until: Option<Timestamp>,
     /// The state is the same until then.
     pub next_check: Option<Timestamp>,
 }
@@ -137,6 +139,7 @@ impl ChangeTimes {
                 is_closed: false,
                 reason: "Overridden",
                 message,
+                closed_until: None,
                 next_check: Some(until),
             };
         }
@@ -145,6 +148,7 @@ impl ChangeTimes {
                 is_closed: true,
                 reason: "InvalidTimes",
                 message: format!("changes.{field}: {why}"),
+                closed_until: None,
                 next_check: None,
             },
             |it| it.state(now),
@@ -242,7 +246,8 @@ impl Parsed<'_> {
             None if closes.is_none() => (false, "Open", "no freeze applies".to_owned()),
             None => (false, "InWindow", format!("a window is open{}", until(closes))),
         };
-        ChangeState { is_closed, reason, message, next_check }
+        let closed_until = frozen.map_or(opens, |([_, end], _)| *end).filter(|_| is_closed);
+        ChangeState { is_closed, reason, message, closed_until, next_check }
     }
 }
 
@@ -279,6 +284,18 @@ mod tests {
         check("2026-07-02T15:00:00Z", plain, true, weekend, "2026-07-06T07:00:00Z");
         let frozen = "changes are frozen until 2027-01-04 00:00 CET: holidays";
         check("2026-12-22T10:00:00Z", plain, true, frozen, "2026-12-22T16:00:00Z");
+    }
+
+    #[test]
+    fn closed_cluster_has_the_time_that_its_message_names() {
+        let times: ChangeTimes = serde_json::from_value(office()).unwrap();
+        let end = |now: &str| {
+            let state = times.state(&ObjectMeta::default(), now.parse().unwrap());
+            state.closed_until.map(|time| time.to_string())
+        };
+        assert_eq!(end("2026-07-02T07:00:00Z"), None);
+        assert_eq!(end("2026-07-02T15:00:00Z").unwrap(), "2026-07-06T07:00:00Z");
+        assert_eq!(end("2026-12-22T10:00:00Z").unwrap(), "2027-01-03T23:00:00Z");
     }
 
     #[test]

@@ -199,7 +199,13 @@ fn check_times(
     if !is_held {
         return Ok(());
     }
-    Err(Wait::Closed { cluster: cluster.to_owned(), change, times: times.message.clone(), rollout })
+    Err(Wait::Closed {
+        cluster: cluster.to_owned(),
+        change,
+        times: times.message.clone(),
+        until: times.closed_until,
+        rollout,
+    })
 }
 
 fn check_deletion(deletion: Deletion) -> Result<(), Wait> {

@@ -3,7 +3,13 @@ use kogge_api::reason;
 use super::*;
 
 fn times(reason: &'static str) -> ChangeState {
-    ChangeState { is_closed: reason != "Open", reason, message: "sale".into(), next_check: None }
+    ChangeState {
+        is_closed: reason != "Open",
+        reason,
+        message: "sale".into(),
+        closed_until: Some(Timestamp::MAX),
+        next_check: None,
+    }
 }
 
 fn standing(reason: &'static str) -> Standing {
@@ -50,6 +56,12 @@ fn wait_names_the_command_for_the_first_obstacle() {
         staged("Open", "Freeze").ends_with("run: kogge rollout unfreeze web -n shop --for 30m")
     );
     assert_eq!(staged("Open", "Open"), "WaitingForStage: not yet");
+}
+
+#[test]
+fn wait_for_a_freeze_has_its_end_as_a_field() {
+    let wait = decide(&standing("Freeze"), Change::Version).unwrap_err();
+    assert_eq!(wait.condition("Ready", false).details().until, Some(Timestamp::MAX));
 }
 
 #[test]

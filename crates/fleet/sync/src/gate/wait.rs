@@ -1,5 +1,6 @@
 //! The answers of the gate for a change that does not pass. Their words follow from their fields.
 
+use jiff::Timestamp;
 use kogge_api::{Awaited, Condition, Message, condition, reason};
 use kogge_model::{
     ObjectKey, command,
@@ -30,8 +31,9 @@ pub enum Wait {
     Closed {
         cluster: String,
         change: Change,
-        /// The state of the times, with their end if that is known.
+        /// The state of the times, for people.
         times: String,
+        until: Option<Timestamp>,
         /// The rollout whose stage has these times. `None` for the cluster's own.
         rollout: Option<Box<ObjectKey>>,
     },
@@ -81,16 +83,17 @@ impl Wait {
             Self::Restore { cluster, namespace } => restore(cluster, namespace),
             Self::OutsideTenantPolicy(why) | Self::OverQuota(why) => why.into(),
             Self::PoliciesDeleted => "its policies are deleted".into(),
-            Self::Closed { cluster, change, times, rollout } => {
+            Self::Closed { cluster, change, times, until, rollout } => {
                 let unfreeze = rollout.as_ref().map_or_else(
                     || command!("kogge unfreeze {}", cluster).to_string(),
                     |rollout| rollout_command("unfreeze", rollout),
                 );
                 let subject = subject(*change);
-                Message::from(format!(
+                let mut message = Message::from(format!(
                     "the {subject} waits until {cluster} can take changes ({times})"
-                ))
-                .to("let changes in now", unfreeze + " --for 30m")
+                ));
+                message.details_mut().until = *until;
+                message.to("let changes in now", unfreeze + " --for 30m")
             }
             Self::Opening { cluster } => format!("{cluster} has just opened").into(),
             Self::Removal { owner, until } => Message::from(format!("the removal waits {until}"))

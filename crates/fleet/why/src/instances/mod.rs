@@ -23,7 +23,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 pub use self::objects::{health_of, object_on, of_viewed};
-use crate::{Explanation, OnCluster, State, explain::events};
+use crate::{Explanation, OnCluster, State, Wait, explain::events};
 
 /// The message of a suspended instance.
 pub const SUSPENDED: &str = "its instance is suspended";
@@ -90,11 +90,23 @@ pub fn explain(observed: &Observed) -> Explanation {
         dns: Vec::new(),
         routes: Vec::new(),
         waits_for: [line(ConditionStatus::Unknown), waits].concat(),
+        wait: first_wait(observed),
         waiting_pods: Vec::new(),
         wrong: [line(ConditionStatus::False), failures].concat(),
         events: events(&observed.events),
         clusters,
     }
+}
+
+/// The wait of the first owner that has one. Only a parent has the wait of a stage.
+fn first_wait(observed: &Observed) -> Option<Wait> {
+    let parent = if let Subject::Parent(parent) = &observed.subject { Some(parent) } else { None };
+    let mut owners = parent.into_iter().chain(&observed.instances).chain(&observed.parents);
+    owners.find_map(|owner| {
+        let pruned = object::condition(owner, condition::PRUNED);
+        let pruned = pruned.and_then(|found| Condition::deserialize(found).ok());
+        ready(owner).iter().chain(&pruned).find_map(Wait::of)
+    })
 }
 
 /// The waits and the failures of the instances that the lines of the clusters lack. An object may be

@@ -53,6 +53,7 @@ Fields of -o json and -o yaml. Later releases keep these and may add others:
   clusters[]         name, state, applied, replicas, ready, message, revision
   dns[]              name, published, summary, clusters[]: where a name in DNS points
   waitsFor[]         PVCs that are not bound, or the wait of a parent
+  wait               reason, cause, command, until: a change that a cluster may not get yet
   waitingPods[]      cluster, count, reason, message: the node autoscaler's answer
   wrong[]            conditions that report a problem
   events[]           time, type, reason, message; the newest first

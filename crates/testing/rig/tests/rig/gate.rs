@@ -7,7 +7,7 @@ use kogge_rig::instances::{
     claim, config_map, definition, freeze, inject_bundle, kustomization, namespace, policy,
     with_cluster_fields,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{capacity, objects::NAMESPACE, shop::Shop};
 
@@ -44,6 +44,38 @@ fn frozen_cluster_gets_repairs_and_no_new_variable() {
 
     shop.hub.patch("cluster member1", freeze(false));
     shop.cluster.shows(VALUE, "<v2>");
+}
+
+#[test]
+fn why_has_the_fields_of_a_wait_for_an_instance_and_a_template() {
+    let shop = Shop::with(&[("app", config_map("default", "settings", "v${value}"))]);
+    shop.cluster.apply(config_map("kogge-system", "variables", 1));
+    shop.add("app", "postBuild: {substituteFrom: [{kind: ConfigMap, name: variables}]}");
+    shop.hub.apply(
+        "{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy, metadata: {name: maps, \
+         namespace: default}, spec: {resourceSelectors: [{apiVersion: v1, kind: ConfigMap}], placement: {}}}",
+    );
+    shop.hub.apply(config_map("default", "plain", 1));
+    shop.rig.pass_seconds(10);
+    let wait = |object: &str| {
+        let printed = shop.hub.kogge(format!("why {object} -o json"));
+        serde_json::from_str::<Value>(&printed.out).unwrap()["wait"].take()
+    };
+    let objects = ["kustomization/app -n kogge-system", "configmap/plain -n default"];
+    assert_eq!(objects.map(wait), [Value::Null, Value::Null]);
+
+    let until = shop.rig.now() + Duration::from_hours(1);
+    shop.hub
+        .patch("cluster member1", json!({"spec": {"changes": {"freezes": [{"until": until}]}}}));
+    shop.rig.pass_seconds(10);
+    shop.cluster.apply(config_map("kogge-system", "variables", 2));
+    shop.hub.apply(config_map("default", "plain", 2));
+    shop.rig.pass_seconds(700);
+    for found in objects.map(wait) {
+        assert_eq!(found["reason"], "WaitingForWindow", "{found}");
+        assert_eq!(found["command"], "kogge unfreeze member1 --for 30m");
+        assert_eq!(found["until"], json!(until));
+    }
 }
 
 #[test]

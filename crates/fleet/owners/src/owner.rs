@@ -5,12 +5,15 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, ObjectMeta, condition, find_condition,
-    flux::{Applied, ClusterLabels, Instance, Inventory, InventoryEntry, OpenRequest, StageRun},
+    flux::{
+        Applied, ClusterLabels, HealthCheckExpr, Instance, Inventory, InventoryEntry, OpenRequest,
+        StageRun,
+    },
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_engine::cache::Cache;
 use kogge_model::{
-    ObjectKey, object,
+    ObjectKey,
     well_known::{APPROVE_DELETIONS, REQUESTED_AT},
 };
 use kogge_sync::inventory;
@@ -76,6 +79,23 @@ pub struct OwnerStatus {
     pub open_request: Option<OpenRequest>,
     pub last_handled_reconcile_at: String,
     pub stage: Option<StageRun>,
+    /// The newest is the first.
+    pub history: Vec<ReleaseVersion>,
+}
+
+/// An entry in the history of a HelmRelease. Those of a Kustomization have neither field.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ReleaseVersion {
+    pub version: i64,
+    /// Helm's word, such as `deployed` or `failed`.
+    pub status: String,
+}
+
+impl ReleaseVersion {
+    pub fn is_deployed(&self) -> bool {
+        self.status == "deployed"
+    }
 }
 
 /// Whether an object is a Kustomization or a HelmRelease.
@@ -180,6 +200,11 @@ impl Owner {
         named.or_else(|| self.is_release().then(|| self.home()))
     }
 
+    /// `spec.healthCheckExprs`. It is read apart, so that a wrong rule cannot hide a suspension.
+    pub fn health_rules(&self) -> Vec<HealthCheckExpr> {
+        Vec::deserialize(&self.stored["spec"]["healthCheckExprs"]).unwrap_or_default()
+    }
+
     /// The source of its directory or its chart.
     pub fn source(&self) -> Option<ObjectKey> {
         let Reference { kind, name, namespace } =
@@ -212,8 +237,7 @@ impl Owner {
     /// Whether Flux or an earlier version of kogge has run it, which kept no `status.applied`.
     pub fn has_run_without_record(&self) -> bool {
         let has_run = if self.is_release() {
-            let history = object::items(&self.stored, "/status/history");
-            history.iter().any(|it| it["status"] == "deployed" || it["status"] == "superseded")
+            self.status.history.iter().any(|old| old.is_deployed() || old.status == "superseded")
         } else {
             !self.status.last_applied_revision.is_empty() || self.condition("Healthy").is_some()
         };

@@ -14,7 +14,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks, object};
-use kogge_owners::lineage;
+use kogge_owners::{lineage, owner::Owner};
 use kogge_sync::live::Sight;
 use serde_json::json;
 
@@ -63,13 +63,14 @@ impl Controller for LiveController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let hub = &self.0;
-        let stored = hub.cache.unmanaged(key).filter(|_| !hub.is_left_to_clusters(key));
-        let instance = stored.as_ref().filter(|it| Instance::of(it).is_some());
+        let owner = Owner::find(&hub.cache, key).filter(|_| !hub.is_left_to_clusters(key));
+        let instance = owner.as_ref().filter(|owner| owner.instance().is_some());
         if let Some((_, cluster)) = key.name.rsplit_once('.') {
             hub.fleet.watch(cluster, key, instance.map(|it| watchlist::of(&hub.cache, it)));
         }
         // The first status comes from the owner's own controller.
-        let Some(stored) = stored.filter(|it| it["status"]["conditions"].is_array()) else {
+        let Some(Owner { stored, .. }) = owner.filter(|owner| !owner.status.conditions.is_empty())
+        else {
             locks::lock(&hub.announced).remove(key);
             return Ok(None);
         };

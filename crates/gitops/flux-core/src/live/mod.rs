@@ -22,7 +22,7 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event};
 use kogge_model::{ObjectKey, json::entries, locks, object};
-use kogge_owners::{lineage::has_instances, place::Place};
+use kogge_owners::{lineage::has_instances, owner::Owner, place::Place};
 use kogge_sync::live::Sight;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -55,11 +55,12 @@ fn with_health(hub: &Context, stored: &Value, status: Value) -> Value {
     let mut next = json!({"apiVersion": stored["apiVersion"], "kind": stored["kind"],
         "metadata": stored["metadata"], "spec": stored["spec"]});
     next["status"] = status;
-    let verdict = match Place::of(&next) {
+    let mut next = Owner::of(next);
+    let verdict = match next.place {
         Place::Cluster(_) => {
             let own = of_instance(&*hub.fleet, &hub.cache, &next);
             if keeps_stored(hub, stored, &next, &own) {
-                return with_stored(next["status"].take(), stored);
+                return with_stored(next.stored["status"].take(), stored);
             }
             announce(hub, stored, &own);
             Some(summary::with_results(hub, &next, own))
@@ -68,10 +69,10 @@ fn with_health(hub: &Context, stored: &Value, status: Value) -> Value {
             LiveHealth::NotReported,
             "no agent watches the cluster of spec.kubeConfig",
         )),
-        Place::Hub if has_instances(&next) => summary::of_parent(hub, &next),
+        Place::Hub if has_instances(&next.stored) => summary::of_parent(hub, &next.key),
         Place::Hub => None,
     };
-    let mut status = with_stored(next["status"].take(), stored);
+    let mut status = with_stored(next.stored["status"].take(), stored);
     let mut conditions = Vec::<Condition>::deserialize(&status["conditions"]).unwrap_or_default();
     status.as_object_mut().map(|it| it.remove("workloads"));
     match verdict {
@@ -92,10 +93,10 @@ fn with_health(hub: &Context, stored: &Value, status: Value) -> Value {
 }
 
 /// A restart of the hub must not turn all instances unknown and back.
-fn keeps_stored(hub: &Context, stored: &Value, next: &Value, own: &Verdict) -> bool {
+fn keeps_stored(hub: &Context, stored: &Value, next: &Owner, own: &Verdict) -> bool {
     own.is_unreported
         && hub.clients.started.elapsed() < AFTER_START
-        && watchlist::of(&hub.cache, stored) == watchlist::of(&hub.cache, next)
+        && watchlist::of(&hub.cache, &Owner::of(stored.clone())) == watchlist::of(&hub.cache, next)
 }
 
 /// Gives a status the health that the stored object has. A run may have read an older one.

@@ -8,7 +8,7 @@ use kogge_model::{
 };
 use kogge_owners::{
     lineage,
-    owner::is_owner,
+    owner::{Owner, is_owner},
     place::{Outline, Place},
 };
 use serde_json::Value;
@@ -52,13 +52,12 @@ pub(super) fn as_result(instance: &Value) -> (LiveHealth, String) {
 }
 
 /// An instance is as healthy as the worst of the instances that it has written.
-pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Verdict {
-    let me = ObjectKey::of(instance);
+pub(super) fn with_results(hub: &Context, instance: &Owner, own: Verdict) -> Verdict {
     let mut keys: Vec<_> =
-        lineage::inventory(instance).filter(|key| *key != me && is_owner(key)).collect();
+        instance.objects().filter(|key| *key != instance.key && is_owner(key)).collect();
     if !keys.is_empty() {
         // In a circle of instances, each would keep the fault of the other for ever.
-        let writers: Vec<_> = lineage::writers(&hub.cache, instance).collect();
+        let writers: Vec<_> = lineage::writers(&hub.cache, &instance.stored).collect();
         keys.retain(|it| !writers.contains(it));
     }
     let children =
@@ -74,9 +73,8 @@ pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Ver
 }
 
 /// A parent is as healthy as its worst instance. `None` without instances.
-pub(super) fn of_parent(hub: &Context, parent: &Value) -> Option<Verdict> {
-    let key = ObjectKey::of(parent);
-    let named = hub.cache.with_prefix(&lineage::key_on("", &key), |_| true);
+pub(super) fn of_parent(hub: &Context, key: &ObjectKey) -> Option<Verdict> {
+    let named = hub.cache.with_prefix(&lineage::key_on("", key), |_| true);
     let instances: Vec<_> = named.iter().map(Outline::of).collect();
     // A suspended instance stays for the return of a cluster that has left.
     let clusters = hub.fleet.clusters();

@@ -1,14 +1,10 @@
 //! The health of one instance's own objects, from its agent's last report.
 
-use kogge_api::flux::{Instance, LiveHealth, LiveObject};
+use kogge_api::flux::{LiveHealth, LiveObject};
 use kogge_engine::cache::Cache;
-use kogge_model::{
-    ObjectKey,
-    object::{items, text},
-    text::count,
-};
+use kogge_model::text::count;
+use kogge_owners::owner::{Owner, ReleaseVersion};
 use kogge_sync::{inventory::Id, live::Sight};
-use serde_json::Value;
 
 use super::watchlist;
 use crate::context::Fleet;
@@ -58,10 +54,11 @@ impl Verdict {
     }
 }
 
-pub(crate) fn of_instance(fleet: &dyn Fleet, cache: &Cache, instance: &Value) -> Verdict {
-    let cluster = Instance::of(instance).map_or("", |it| it.cluster);
-    let unknown = |health, message| Verdict::unknown(health, message, LiveObject::all(instance));
-    match fleet.sight(cluster, &ObjectKey::of(instance)) {
+pub(crate) fn of_instance(fleet: &dyn Fleet, cache: &Cache, instance: &Owner) -> Verdict {
+    let cluster = instance.instance().map_or("", |it| it.cluster);
+    let unknown =
+        |health, message| Verdict::unknown(health, message, LiveObject::all(&instance.stored));
+    match fleet.sight(cluster, &instance.key) {
         Sight::ClusterNotReady => unknown(LiveHealth::ClusterNotReady, "the cluster is not ready"),
         Sight::OldAgent => unknown(
             LiveHealth::NotReported,
@@ -90,8 +87,8 @@ pub(crate) fn of_instance(fleet: &dyn Fleet, cache: &Cache, instance: &Value) ->
     }
 }
 
-fn has_applied(instance: &Value) -> bool {
-    !items(instance, "/status/inventory/entries").is_empty()
-        || !text(instance, "/status/lastAppliedRevision").is_empty()
-        || items(instance, "/status/history").iter().any(|it| it["status"] == "deployed")
+fn has_applied(instance: &Owner) -> bool {
+    !instance.entries().is_empty()
+        || !instance.status.last_applied_revision.is_empty()
+        || instance.status.history.iter().any(ReleaseVersion::is_deployed)
 }

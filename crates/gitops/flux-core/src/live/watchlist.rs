@@ -1,36 +1,20 @@
 //! The objects of an instance that its agent has to watch.
 
-use kogge_api::{
-    condition,
-    flux::{HealthCheckExpr, InventoryEntry},
-    kind::HELM_RELEASE,
-};
+use kogge_api::{ConditionStatus, condition};
 use kogge_engine::cache::Cache;
 use kogge_health::{FleetRules, is_custom};
-use kogge_model::object::{self, items};
-use kogge_owners::kinds;
+use kogge_owners::{kinds, owner::Owner};
 use kogge_sync::{canonical, inventory, live::Watchlist};
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-/// The fields of a status that change when a run has changed objects.
-const RESULTS: [&str; 5] = [
-    "/status/observedGeneration",
-    "/status/lastAppliedRevision",
-    "/status/lastAttemptedRevision",
-    "/status/history/0/version",
-    "/status/history/0/status",
-];
-
-pub(super) fn of(cache: &Cache, instance: &Value) -> Watchlist {
-    let stored = items(instance, "/status/inventory/entries").iter();
+pub(super) fn of(cache: &Cache, instance: &Owner) -> Watchlist {
     let mut entries = Vec::new();
     let mut has_custom = false;
-    for entry in stored.filter_map(|it| InventoryEntry::deserialize(it).ok()) {
+    for entry in instance.entries() {
         // Flux's kinds are instances on the hub.
-        if let Some(key) = inventory::key(&entry).filter(|it| !kinds::runs_on_hub(cache, it)) {
+        if let Some(key) = inventory::key(entry).filter(|key| !kinds::runs_on_hub(cache, key)) {
             has_custom |= is_custom(&key);
-            entries.push(entry);
+            entries.push(entry.clone());
         }
     }
     let config = cache.value(&kogge_health::config_map()).filter(|_| has_custom);
@@ -39,25 +23,35 @@ pub(super) fn of(cache: &Cache, instance: &Value) -> Watchlist {
         entries,
         is_open: is_changing(instance) || has_failed(instance),
         is_changing: is_changing(instance),
-        rules: Vec::<HealthCheckExpr>::deserialize(&instance["spec"]["healthCheckExprs"])
-            .unwrap_or_default(),
+        rules: instance.health_rules(),
         fleet_rules: config.as_ref().map_or("", FleetRules::yaml).into(),
     };
-    let results = RESULTS.map(|it| instance.pointer(it));
-    let content = json!([list, results, object::uid(instance)]).to_string();
+    let content = json!([list, results(instance), instance.metadata.uid]).to_string();
     canonical::hash(content.as_bytes())[..16].clone_into(&mut list.stamp);
     list
 }
 
+/// The fields of a status that change when a run has changed objects.
+fn results(Owner { status, .. }: &Owner) -> Value {
+    let latest = status.history.first().cloned().unwrap_or_default();
+    json!([
+        status.observed_generation,
+        status.last_applied_revision,
+        status.last_attempted_revision,
+        latest.version,
+        latest.status
+    ])
+}
+
 /// The inventory of a release is that of Helm's last run, so it is outdated during the next one.
-fn is_changing(instance: &Value) -> bool {
-    let ready = object::condition(instance, condition::READY);
-    let is_running = ready.is_some_and(|it| it["status"] == "Unknown");
-    object::is_deleting(instance) || instance["kind"] == HELM_RELEASE.name && is_running
+fn is_changing(instance: &Owner) -> bool {
+    let ready = instance.condition(condition::READY);
+    let is_running = ready.is_some_and(|ready| ready.status == ConditionStatus::Unknown);
+    instance.is_deleting() || instance.is_release() && is_running
 }
 
 /// After a failed upgrade, the workloads of the revision before may still run.
-fn has_failed(instance: &Value) -> bool {
-    let latest = items(instance, "/status/history").first();
-    instance["kind"] == HELM_RELEASE.name && latest.is_some_and(|it| it["status"] != "deployed")
+fn has_failed(instance: &Owner) -> bool {
+    let latest = instance.status.history.first();
+    instance.is_release() && latest.is_some_and(|latest| !latest.is_deployed())
 }

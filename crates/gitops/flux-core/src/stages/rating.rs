@@ -3,12 +3,14 @@
 use kogge_api::{
     Awaited, Condition, ConditionStatus, condition,
     flux::{InstanceStage, LiveHealth, with_cause},
-    kind::ARTIFACT_GENERATOR,
     reason,
 };
 use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object};
-use kogge_owners::lineage::key_on;
+use kogge_owners::{
+    lineage::key_on,
+    owner::{Owner, is_owner},
+};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -104,7 +106,7 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
     let has_run =
         is_current && reported(instance) == Some(run_of(&stage, &revisions(cache, instance)));
     let live =
-        (!ARTIFACT_GENERATOR.matches(&key)).then(|| live::of_instance(fleet, cache, instance));
+        is_owner(&key).then(|| live::of_instance(fleet, cache, &Owner::of(instance.clone())));
     let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
     let why = about(&with_cause(instance, &ready, cause));
     let current = live.as_ref().filter(|it| has_run && !it.is_outdated);

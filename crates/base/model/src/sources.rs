@@ -1,4 +1,4 @@
-//! The repositories and registries that a tenant may read.
+//! The addresses of repositories and registries, and those that a tenant may read.
 
 use crate::{glob::Syntax, secrets::redacted};
 
@@ -38,6 +38,16 @@ fn allows(patterns: &[String], url: &str) -> bool {
     };
     let (denied, allowed): (Vec<_>, Vec<_>) = patterns.iter().partition(|it| it.starts_with('!'));
     is_plain && !denied.iter().any(|it| matches(&it[1..])) && allowed.iter().any(|it| matches(it))
+}
+
+/// The host and the path of a repository, which its SSH and HTTPS addresses have in common.
+pub fn repository(url: &str) -> String {
+    let url = canonical(url);
+    let rest = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
+    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let has_port = |(_, port): &(&str, &str)| port.parse::<u16>().is_ok();
+    let host = authority.rsplit_once(':').filter(has_port).map_or(authority, |(host, _)| host);
+    format!("{host}/{path}")
 }
 
 /// One spelling for all URLs of a repository: lower case, and without a user, a default port, escapes

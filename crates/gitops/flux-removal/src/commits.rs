@@ -1,10 +1,9 @@
 //! Compares sources. Several GitRepositories may follow one branch, and each fetches a commit at its own time.
 
-use http::Uri;
 use jiff::Timestamp;
 use kogge_api::{flux::Artifact, kind::GIT_REPOSITORY};
 use kogge_engine::cache::Cache;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, sources};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -59,10 +58,7 @@ impl Source {
 /// One spelling for the repository and the ref of a GitRepository. `flux bootstrap` writes an SSH address,
 /// and people often add a second source with HTTPS.
 fn followed(source: &Value) -> Option<(String, Value)> {
-    let url = source["spec"]["url"].as_str()?.to_lowercase();
-    let url = url.trim_end_matches('/').trim_end_matches(".git");
-    let host_and_path = |uri: Uri| Some(format!("{}{}", uri.host()?, uri.path()));
-    let repository = url.parse().ok().and_then(host_and_path).unwrap_or_else(|| url.to_owned());
+    let repository = sources::repository(source["spec"]["url"].as_str()?);
     let reference = &source["spec"]["ref"];
     let branch = object::text(reference, "/name").strip_prefix("refs/heads/");
     Some((repository, branch.map_or_else(|| reference.clone(), |name| json!({"branch": name}))))

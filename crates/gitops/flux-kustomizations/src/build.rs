@@ -34,6 +34,7 @@ use super::{
     history::needs_commit,
     inventory::{self, entries},
     prune::Elsewhere,
+    sandbox::Setting,
     source_of,
     spec::{advice_for_age, as_reader, inputs, render_options, unsupported, within_source},
 };
@@ -151,7 +152,7 @@ impl KustomizationController {
         kustomization: &Kustomization,
         source: SourceFiles,
     ) -> Result<Rendered, Failure> {
-        if let Some(live) = &self.live {
+        if let Setting::Plan(live) = &self.setting {
             return Box::pin(self.build_masked(live, kustomization, source)).await;
         }
         let reader = as_reader(kustomization);

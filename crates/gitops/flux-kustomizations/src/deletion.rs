@@ -25,6 +25,7 @@ use super::{
     inventory::{self, entries},
     prune::{Pruned, Step, deletes_objects},
     pruning::Decided,
+    sandbox::Setting,
 };
 
 const TERMINATION_TIMEOUT: &str = "TerminationTimeout";
@@ -120,7 +121,7 @@ impl KustomizationController {
         let Applier { me, to, owner, .. } = applier;
         let admitted = to.admit(gate::Change::Removal)?;
         admitted.withdraw(me).await?;
-        let is_planned = self.live.is_some() || self.is_trial;
+        let is_planned = !matches!(self.setting, Setting::Hub);
         let facts = removal::observe(to, owner, &applier.request);
         let decided = self.decide_about(applier, facts, entries(kustomization)).await?;
         if !is_planned {

@@ -81,6 +81,7 @@ use self::{
     decide::{Attempt, requeue_after},
     inventory::entries,
     memory::Memory,
+    sandbox::Setting,
     triggers::Triggers,
 };
 
@@ -95,10 +96,7 @@ const AFTER_RECOVERY: Duration = Duration::from_secs(15);
 pub struct KustomizationController {
     hub: Shared,
     git: Git,
-    /// Set in a plan: a controller that only reads the hub itself.
-    live: Option<Box<Self>>,
-    /// It runs in the empty hub in which a takeover tries the repositories.
-    is_trial: bool,
+    setting: Setting,
     /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
     with_placeholders: Mutex<BTreeSet<(String, String)>>,
     /// In a plan: the warnings about left data, each with its Kustomization.
@@ -120,8 +118,7 @@ impl KustomizationController {
             parents: Parents::new(hub.clone(), KUSTOMIZATION),
             hub,
             git,
-            live: None,
-            is_trial: false,
+            setting: Setting::Hub,
             with_placeholders: Mutex::default(),
             planned_warnings: Mutex::default(),
 

@@ -34,6 +34,7 @@ use super::{
     changes::Change,
     inventory, marks, owner,
     prune::{self, Pruned, Step, left_git},
+    sandbox::Setting,
 };
 
 const HANDED_OVER: &str = "HandedOver";
@@ -140,7 +141,7 @@ impl KustomizationController {
         to.load(entries.iter().filter_map(inventory::key).collect()).await?;
         let elsewhere = self.elsewhere(me, to, kustomization, entries).await;
         // No owner reports a run in a trial, so a wait for one would hide the deletion.
-        if self.is_trial {
+        if matches!(self.setting, Setting::Trial) {
             facts.others.clear();
         }
         for other in &mut facts.others {
@@ -158,8 +159,8 @@ impl KustomizationController {
             candidate.is_wanted =
                 elsewhere.found.contains_key(&id) || elsewhere.released.contains(&id);
         };
-        let fates = match &self.live {
-            Some(hub) if !live.is_empty() => {
+        let fates = match &self.setting {
+            Setting::Plan(hub) if !live.is_empty() => {
                 let objects = removal::describe(to, &facts, &live, amend).await;
                 Box::pin(self.planned_fates(hub, to, facts, &objects)).await
             }
@@ -190,7 +191,9 @@ impl KustomizationController {
             events.push((false, HANDED_OVER, format!("{key} now belongs to {}", named(other))));
         }
         // A plan has no cluster on which to list the data.
-        for (entry, doubt) in plan.leave.iter().filter(|_| self.live.is_none()) {
+        for (entry, doubt) in
+            plan.leave.iter().filter(|_| !matches!(self.setting, Setting::Plan(_)))
+        {
             if let Some(live) = inventory::key(entry).and_then(|key| applier.to.value(&key)) {
                 removal::leave(&applier.to, object, &live, doubt).await?;
             }

@@ -29,17 +29,26 @@ pub enum Obstacle {
     Fails(String),
 }
 
+/// The hub in which a controller runs.
+pub(super) enum Setting {
+    Hub,
+    /// A copy of the hub, with a controller that only reads the hub itself.
+    Plan(Box<KustomizationController>),
+    /// The empty hub in which a takeover tries the repositories.
+    Trial,
+}
+
 impl KustomizationController {
     /// Keeps secrets out of all builds. `live` reads the hub of which this controller has a copy.
     #[must_use]
     pub fn without_secrets(self, live: Self) -> Self {
-        Self { live: Some(Box::new(live)), ..self }
+        Self { setting: Setting::Plan(Box::new(live)), ..self }
     }
 
     /// For a takeover, which reads the deletions of Git from the objects that are gone afterwards.
     #[must_use]
     pub fn for_trial(self) -> Self {
-        Self { is_trial: true, ..self }
+        Self { setting: Setting::Trial, ..self }
     }
 
     /// Keeps all further builds from using the SSH keys and the local addresses of the hub.
@@ -134,7 +143,7 @@ impl KustomizationController {
             return Some(Obstacle::Waits("it is suspended, so it applies nothing".to_owned()));
         }
         // Patches are text, so no placeholder can stand for a secret in them.
-        if self.live.is_some()
+        if matches!(self.setting, Setting::Plan(_))
             && holds_secrets(&object)
             && !object::items(&object, "/spec/patches").is_empty()
         {

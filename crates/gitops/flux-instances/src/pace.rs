@@ -44,6 +44,11 @@ impl Pace {
         }
     }
 
+    /// Whether a parent has so many instances that it takes turns.
+    pub fn limits(&self, key: &ObjectKey) -> bool {
+        self.parents.contains_key(key)
+    }
+
     /// Lets the next run of a parent start at once.
     pub fn hurry(&mut self, key: &ObjectKey) {
         if let Some(parent) = self.parents.get_mut(key) {

@@ -90,8 +90,9 @@ impl Parents {
             locks::lock(&self.pace).hurry(key);
         }
         if let Some(parent) = triggers::affected_parent(self.kind, change) {
-            let instance = change.value().cloned().map(Owner::of);
-            if !instance.as_ref().is_some_and(status::counts_as_ready) {
+            let instance = || change.value().cloned().map(Owner::of);
+            let takes_turns = locks::lock(&self.pace).limits(&parent);
+            if takes_turns && !instance().as_ref().is_some_and(status::counts_as_ready) {
                 locks::lock(&self.pace).hurry_if_ready(&parent);
             }
             keys.push(parent);
@@ -136,8 +137,11 @@ impl Parents {
         if is_parent {
             return self.advance(&Owner::of(object), instances).await.map(Some);
         }
-        let has_written = self.report_refusal(&Owner::of(object), is_asked).await?;
-        Ok(has_written.then_some(Some(Duration::ZERO)))
+        if object::condition(&object, condition::INSTANCES).is_some() == is_asked {
+            return Ok(None);
+        }
+        self.report_refusal(&Owner::of(object), is_asked).await?;
+        Ok(Some(Some(Duration::ZERO)))
     }
 
     fn settle(&self, key: &ObjectKey, is_new: bool) -> Option<Duration> {
@@ -317,13 +321,10 @@ impl Parents {
         Ok(())
     }
 
-    /// Sets or removes the condition of an object that stays with the fleet. Returns whether it did.
-    async fn report_refusal(&self, owner: &Owner, is_asked: bool) -> Result<bool, Error> {
+    /// Sets or removes the condition of an object that stays with the fleet.
+    async fn report_refusal(&self, owner: &Owner, is_asked: bool) -> Result<(), Error> {
         const RUNS_FOR_FLEET: &str = "RunsForFleet";
         let Owner { key, stored, .. } = owner;
-        if owner.condition(condition::INSTANCES).is_some() == is_asked {
-            return Ok(false);
-        }
         let mut conditions = owner.status.conditions.clone();
         conditions.retain(|it| it.kind != condition::INSTANCES);
         if is_asked {
@@ -341,7 +342,7 @@ impl Parents {
         {
             self.hub.revisions.reached(&written).await;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Deletes the instances, and lets the parent go. It waits for no cluster.

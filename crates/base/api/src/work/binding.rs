@@ -16,11 +16,10 @@ use super::{
     requirements::{Component, ReplicaRequirements},
 };
 use crate::{
-    Condition, Kind, condition, find_condition,
+    Condition, condition, find_condition,
     fleet::Cluster,
     meta::{Object, ObjectMeta, is_zero},
     policy::{Failover, Placement, Suspension, placement},
-    row::{Column, Row},
     schema::{HasSchema, anything, list, text},
 };
 
@@ -382,21 +381,4 @@ pub struct AggregatedStatusItem {
     /// such field.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub conflict: bool,
-}
-
-pub(super) fn row(kind: Kind, short_names: &'static [&'static str]) -> Row {
-    let about =
-        "Records where an object is placed, and its status on each cluster. Written by the hub.";
-    Row {
-        short_names,
-        categories: &["karmada-io", "fleet"],
-        read_only: true,
-        columns: vec![
-            Column::text("Scheduled", r#".status.conditions[?(@.type=="Scheduled")].status"#),
-            Column::text("FullyApplied", r#".status.conditions[?(@.type=="FullyApplied")].status"#),
-            Column::text("Clusters", ".spec.clusters[*].name").wide(),
-            Column::age(),
-        ],
-        ..Row::new(kind, about, BindingSpec::schema(), BindingStatus::schema())
-    }
 }

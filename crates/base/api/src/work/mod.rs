@@ -20,12 +20,29 @@ pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatu
 pub use requirements::{Component, ReplicaRequirements};
 
 pub use crate::policy::{SuspendedClusters, Suspension};
-use crate::{Row, kind};
+use crate::{Kind, Row, kind, row::Column, schema::HasSchema as _};
 
 pub(crate) fn rows() -> Vec<Row> {
     vec![
-        binding::row(kind::BINDING, &["rb"]),
-        binding::row(kind::CLUSTER_BINDING, &["crb"]),
+        binding_row(kind::BINDING, &["rb"]),
+        binding_row(kind::CLUSTER_BINDING, &["crb"]),
         manifest::row(),
     ]
+}
+
+fn binding_row(kind: Kind, short_names: &'static [&'static str]) -> Row {
+    let about =
+        "Records where an object is placed, and its status on each cluster. Written by the hub.";
+    Row {
+        short_names,
+        categories: &["karmada-io", "fleet"],
+        read_only: true,
+        columns: vec![
+            Column::text("Scheduled", r#".status.conditions[?(@.type=="Scheduled")].status"#),
+            Column::text("FullyApplied", r#".status.conditions[?(@.type=="FullyApplied")].status"#),
+            Column::text("Clusters", ".spec.clusters[*].name").wide(),
+            Column::age(),
+        ],
+        ..Row::new(kind, about, BindingSpec::schema(), BindingStatus::schema())
+    }
 }

@@ -66,8 +66,9 @@ impl Claim {
     pub(crate) fn lead(&self) -> Option<&Offer> {
         let is_foreign =
             |offer: &Offer| self.held().is_some_and(|it| it.spec.origin != offer.origin);
-        let heirs = self.offers.iter().filter(|it| self.was_member(it).unwrap_or(!is_foreign(it)));
-        heirs.min_by_key(|it| (is_foreign(it), self.was_member(it).is_none(), it.created))
+        let may_lead = |offer: &&Offer| self.was_member(offer).unwrap_or(!is_foreign(offer));
+        let candidates = self.offers.iter().filter(may_lead);
+        candidates.min_by_key(|it| (is_foreign(it), self.was_member(it).is_none(), it.created))
     }
 
     /// Whether an offer of this claim belongs to an [`application`].
@@ -76,12 +77,12 @@ impl Claim {
     }
 
     /// A claim that takes a name over starts with the offers of the last owner, if it has any.
-    pub(crate) fn as_heir_of(&self, owner: Option<&str>) -> Self {
-        let mut heir = self.clone();
+    pub(crate) fn narrowed_to(&self, owner: Option<&str>) -> Self {
+        let mut claim = self.clone();
         if self.held().is_none() && self.offers.iter().any(|it| self.is_of(it, owner)) {
-            heir.offers.retain(|it| self.is_of(it, owner));
+            claim.offers.retain(|it| self.is_of(it, owner));
         }
-        heir
+        claim
     }
 
     pub(crate) fn serves(&self) -> bool {

@@ -54,14 +54,15 @@ impl Observed {
         self.endpoint.as_ref().and_then(records::last_owner)
     }
 
-    fn is_heir(&self, claim: &Claim) -> bool {
+    fn is_of_last_owner(&self, claim: &Claim) -> bool {
         claim.lead().is_some_and(|it| claim.is_of(it, self.last_owner()))
     }
 
     fn is_free_for(&self, claim: &Claim) -> bool {
         let has_object =
             self.endpoint.as_ref().is_some_and(|it| records::leads_to(it, &claim.object));
-        self.is_heir(claim) || !self.is_restored() && (self.still_served.is_empty() || has_object)
+        self.is_of_last_owner(claim)
+            || !self.is_restored() && (self.still_served.is_empty() || has_object)
     }
 
     fn is_restored(&self) -> bool {
@@ -87,10 +88,12 @@ pub struct Plan {
 
 pub fn decide(seen: &Observed) -> Plan {
     let mut plan = Plan::default();
-    let all: Vec<Claim> = seen.claims.iter().map(|it| it.as_heir_of(seen.last_owner())).collect();
-    let has_heir = all.iter().any(|it| seen.is_heir(it) && it.serves() && refusal(it).is_none());
-    let (claims, ended): (Vec<&Claim>, Vec<&Claim>) =
-        all.iter().partition(|it| lasts(it, seen.now) && (it.lead().is_some() || !has_heir));
+    let all: Vec<Claim> = seen.claims.iter().map(|it| it.narrowed_to(seen.last_owner())).collect();
+    let last_owner_serves =
+        all.iter().any(|it| seen.is_of_last_owner(it) && it.serves() && refusal(it).is_none());
+    let (claims, ended): (Vec<&Claim>, Vec<&Claim>) = all
+        .iter()
+        .partition(|it| lasts(it, seen.now) && (it.lead().is_some() || !last_owner_serves));
     let ended = ended.into_iter().filter(|it| it.stored.is_some());
     plan.effects.extend(ended.map(|it| Effect::DeleteName(it.key.clone())));
     let owner = owner(seen, &claims);
@@ -141,8 +144,8 @@ fn lasts(claim: &Claim, now: Timestamp) -> bool {
 fn owner<'a>(seen: &Observed, claims: &[&'a Claim]) -> Option<&'a Claim> {
     let allowed = claims.iter().filter(|it| seen.foreign.is_none() && refusal(it).is_none());
     let allowed = allowed.filter(|it| seen.is_free_for(it));
-    let oldest =
-        allowed.min_by_key(|claim| (!seen.is_heir(claim), claim.lead().map(|it| it.created)));
+    let oldest = allowed
+        .min_by_key(|claim| (!seen.is_of_last_owner(claim), claim.lead().map(|it| it.created)));
     claims.iter().find(|it| it.held().is_some()).or(oldest).copied()
 }
 

@@ -75,8 +75,14 @@ pub struct Wait {
 impl Wait {
     /// `None` for a condition that reports no such wait.
     pub(crate) fn of(condition: &Condition) -> Option<Self> {
-        let is_wait =
-            reason::is_at_gate(&condition.reason) || condition.reason == condition::PRUNE_HELD;
+        const ENDED_BY_A_PERSON: [&str; 4] = [
+            condition::PRUNE_HELD,
+            reason::QUOTA_EXCEEDED,
+            reason::OUTSIDE_TENANT_POLICY,
+            reason::POLICY_GONE,
+        ];
+        let reason = condition.reason.as_str();
+        let is_wait = reason::is_at_gate(reason) || ENDED_BY_A_PERSON.contains(&reason);
         is_wait.then(|| Self {
             reason: condition.reason.clone(),
             details: Details { cause: condition.cause().to_owned(), ..condition.details().clone() },

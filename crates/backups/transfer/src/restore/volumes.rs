@@ -66,16 +66,20 @@ impl VolumeCheck<'_> {
         }
         let claim = live.as_ref().unwrap_or(&prepared.object);
         let rebinds = self.options.restore.annotation(REBIND_VOLUMES) == Some("true");
-        match (locate(claim, old.as_ref()), old) {
-            (OldData::Detached, Some(old)) if rebinds => {
+        let found = locate(claim, old.as_ref());
+        // The interrupted run has deleted the PVC, and its checkpoint counts that object as done.
+        let is_half_done =
+            self.options.resume.is_some() && live.is_none() && found == OldData::InPlace;
+        match old {
+            Some(old) if rebinds && (found == OldData::Detached || is_half_done) => {
                 let rebind = Rebind { api: self.api, prepared, claim, old: &old };
                 let warning =
                     if self.is_dry_run { rebind.preview().await? } else { rebind.run().await? };
-                let was_left =
-                    matches!(self.plan.rules.decide(prepared, live.as_ref()), Action::Leave(_));
+                let was_left = is_half_done
+                    || matches!(self.plan.rules.decide(prepared, live.as_ref()), Action::Leave(_));
                 Ok(Some(Replaced { warning, was_left }))
             }
-            (found, _) => found.problem(volume).map_or(Ok(None), |it| Err(Fault::Problem(it))),
+            _ => found.problem(volume).map_or(Ok(None), |it| Err(Fault::Problem(it))),
         }
     }
 

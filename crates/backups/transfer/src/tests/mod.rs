@@ -2,6 +2,7 @@
 
 mod fixture;
 mod preview;
+mod rebind;
 mod restore;
 mod resume;
 mod take;

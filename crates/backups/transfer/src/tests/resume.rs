@@ -18,9 +18,9 @@ use super::fixture::{
 use crate::{Contents, Error, Restored, Restoring, restore};
 
 /// The stored JSON of the last checkpoint.
-type Slot = Arc<Mutex<Option<String>>>;
+pub type Slot = Arc<Mutex<Option<String>>>;
 
-fn options(slot: &Slot) -> Restoring {
+pub fn options(slot: &Slot) -> Restoring {
     let resume = slot.lock().unwrap().as_deref().map(|it| serde_json::from_str(it).unwrap());
     let slot = slot.clone();
     let save = move |checkpoint: crate::Checkpoint| {

@@ -263,11 +263,18 @@ impl Search<'_> {
                 && cache.get(key).is_none_or(|it| it.is_deleting())
                 && Owner::find(cache, key).is_none_or(returns)
         };
-        // A writer also lists the children that it has just pruned, until its attempt ends.
-        let is_sound = writer.condition(condition::READY).is_some_and(Condition::is_true);
-        let missing =
-            writer.objects().filter(is_missing).filter(|_| is_sound && !writer.spec.suspend);
-        missing.map(|key| without_objects(key, Progress::NeverRan, Wait::Bounded)).collect()
+        let is_ready = writer.condition(condition::READY).is_some_and(Condition::is_true);
+        let as_other = |key| {
+            // A writer also lists the children that it has just pruned, until it has applied that change. One that
+            // has only lost its cluster or a variable still wants all that it lists.
+            let is_wanted = is_ready
+                || !self.is_behind(writer)
+                    && (writer.place == self.owner.place || self.can_be_in_request(writer));
+            let wait = if is_ready || self.will_run(writer) { Wait::Bounded } else { Wait::No };
+            is_wanted.then(|| without_objects(key, Progress::NeverRan, wait))
+        };
+        let missing = writer.objects().filter(is_missing).filter(|_| !writer.spec.suspend);
+        missing.filter_map(as_other).collect()
     }
 
     /// A parent counts until its instance does.

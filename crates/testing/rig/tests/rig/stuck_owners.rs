@@ -116,6 +116,30 @@ fn data_stays_for_an_owner_that_a_suspended_writer_has_yet_to_add() {
 }
 
 #[test]
+fn data_stays_for_an_owner_that_a_failing_writer_has_yet_to_create_again() {
+    let child = kustomization("next", "shop", "next", "");
+    let shop = Shop::with(&[("root", child), ("db", rest() + &data()), ("next", data())]);
+    let variables = config_map("kogge-system", "variables", 1);
+    shop.cluster.apply(variables.clone());
+    shop.add("root", "postBuild: {substituteFrom: [{kind: ConfigMap, name: variables}]}");
+    shop.shows_ready("next.member1", "ReconciliationSucceeded");
+    shop.cluster.delete("configmap variables -n kogge-system");
+    shop.rig.pass_seconds(700);
+    shop.delete("next.member1");
+    shop.wait_gone("next.member1");
+
+    shop.add("db", "");
+    let before = shop.uid("pvc data");
+    shop.delete("db");
+    shop.rig.pass_seconds(60);
+    assert_eq!(shop.uid("pvc data"), before);
+    shop.cluster.apply(variables);
+    shop.rig.pass_seconds(700);
+    shop.cluster.shows("get pvc data --show-labels", "name=next");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
 fn owner_that_is_deleted_by_hand_below_a_suspended_writer_takes_its_data_along() {
     let child = policy("db", "", "") + &kustomization("db", "shop", "db", "");
     let shop = Shop::with(&[("far", child), ("db", rest() + &data())]);

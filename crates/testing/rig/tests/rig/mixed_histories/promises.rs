@@ -170,9 +170,11 @@ impl Promises {
         self.excuses.notice(world, step);
         match step {
             Step::AddOrRemoveStages | Step::Approve => self.approved = world.content.version,
-            // A policy that selects only a cordoned cluster takes effect with the uncordon, which has no plan.
-            Step::CordonOrUncordon(at)
-                if !world.is(State::Cordoned(at)) && !world.places[at ^ 1] =>
+            // A policy that selects only a cordoned or drained cluster takes effect with the uncordon, which has no plan.
+            Step::CordonOrUncordon(at) | Step::DrainOrUncordon(at)
+                if !world.is(State::Cordoned(at))
+                    && !world.is(State::Drained(at))
+                    && !world.places[at ^ 1] =>
             {
                 self.expected.push((at ^ 1, WEB.to_owned()));
             }

@@ -67,8 +67,12 @@ pub struct RolloutStatus {
 
 /// An undo on its way.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 pub struct UndoStatus {
+    /// Revision that the undo brings back.
+    pub revision: u32,
+    /// Whether the undo is an automatic one, which deletes no object.
+    pub keeps_objects: bool,
     /// Clusters that had a later revision, and are not healthy with the stable one yet.
     #[schema(each("Name of a cluster."))]
     pub clusters: Vec<String>,

@@ -98,13 +98,19 @@ impl Fleet for FluxFleet {
         let is_behind = newest.is_none_or(|it| !it.has_same(revision, &key))
             || content != kogge_flux::stages::content(parent)
             || rollout.is_for_windows() && has_new_inputs();
+        let status = &rollout.status;
+        let awaits_undo = status
+            .undo
+            .as_ref()
+            .is_some_and(|undo| undo.revision == number && undo.clusters.contains(&cluster.name));
+        let is_undo =
+            awaits_undo || status.phase == Phase::Undone && number <= status.stable_revision;
         Some(Staged {
             parent: Some(content),
             stage: InstanceStage {
                 revision: number,
                 sources: version.sources.clone(),
-                is_undo: rollout.status.phase == Phase::Undone
-                    && number <= rollout.status.stable_revision,
+                is_undo,
                 keeps_objects: rollout.keeps_objects(number),
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),

@@ -256,9 +256,10 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
 }
 
 fn state(status: &RolloutStatus, stage: usize) -> String {
+    let is_undoing = status.phase == Phase::Undone && status.undo.is_some();
     match stage.cmp(&status.current_stage().unwrap_or(stage)) {
         std::cmp::Ordering::Less => "Passed".to_owned(),
-        std::cmp::Ordering::Equal if status.undo.is_some() => "Undoing".to_owned(),
+        std::cmp::Ordering::Equal if is_undoing => "Undoing".to_owned(),
         std::cmp::Ordering::Equal => format!("{:?}", status.phase),
         std::cmp::Ordering::Greater => "Pending".to_owned(),
     }

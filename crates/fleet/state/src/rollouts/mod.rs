@@ -85,7 +85,12 @@ impl Rollout {
 
     /// Whether a cluster with this revision keeps the objects that a later one has added.
     pub fn keeps_objects(&self, revision: u32) -> bool {
-        self.status.keeps_objects && revision <= self.status.stable_revision
+        let status = &self.status;
+        status.keeps_objects && revision <= status.stable_revision
+            || status
+                .undo
+                .as_ref()
+                .is_some_and(|undo| undo.keeps_objects && undo.revision == revision)
     }
 
     /// A change of the template's labels is staged too. So the rollout selects a template as long as

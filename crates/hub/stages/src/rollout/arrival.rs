@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::flux::InstanceStage;
+use kogge_api::{flux::InstanceStage, rollout::Phase};
 use kogge_flux::stages::{self, Health};
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
@@ -25,7 +25,12 @@ impl RolloutController {
 
     fn obstacle(&self, rollout: &Rollout, cluster: &Cluster) -> Option<Gate> {
         let cache = &self.hub.cache;
-        let number = rollout.status.stable_revision;
+        let number = match &rollout.status.undo {
+            // A later revision may have become the stable one meanwhile.
+            Some(undo) if rollout.status.phase != Phase::Undone => undo.revision,
+            _ => rollout.status.stable_revision,
+        };
+        let keeps_objects = rollout.keeps_objects(number);
         let Some(stable) = rollout.revision(number) else {
             return Some(Gate::new(
                 Rating::Skipped,
@@ -33,11 +38,7 @@ impl RolloutController {
             ));
         };
         let fleet = FluxFleet::of(&self.state());
-        let stage = InstanceStage {
-            revision: number,
-            keeps_objects: rollout.status.keeps_objects,
-            ..InstanceStage::default()
-        };
+        let stage = InstanceStage { revision: number, keeps_objects, ..InstanceStage::default() };
         let parents = self.parents_in(stable);
         let instances = parents.iter().map(|parent| {
             let health = stages::health_after_undo(
@@ -55,8 +56,7 @@ impl RolloutController {
         });
         let placed = stable.objects.keys().filter(|it| cache.stored_binding(it).is_some());
         let copies = placed.map(|it| self.rate_template(rollout, it, cluster, number));
-        let newest =
-            rollout.revision(rollout.status.revision).filter(|_| !rollout.status.keeps_objects);
+        let newest = rollout.revision(rollout.status.revision).filter(|_| !keeps_objects);
         let added = newest
             .iter()
             .flat_map(|it| &it.objects)

@@ -144,7 +144,7 @@ fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
         return undone.or_else(next);
     }
     status.revision += 1;
-    undo::end(status);
+    undo::end_turns(status);
     checks::end(status);
     let progress = status.progress.take();
     match &seen.change {

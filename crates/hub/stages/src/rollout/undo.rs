@@ -87,7 +87,9 @@ fn turn_back(seen: &Observed<'_>, status: &mut RolloutStatus) -> BTreeSet<String
     status.stages.iter().flat_map(|it| it.waiting.keys().cloned()).collect()
 }
 
-fn begin(seen: &Observed<'_>, status: &mut RolloutStatus, clusters: BTreeSet<String>) {
+fn begin(seen: &Observed<'_>, status: &mut RolloutStatus, mut clusters: BTreeSet<String>) {
+    let earlier = status.undo.take().filter(|undo| undo.revision == status.stable_revision);
+    clusters.extend(earlier.into_iter().flat_map(|undo| undo.clusters));
     let message = format!(
         "revision {} is on its way to {}",
         status.stable_revision,
@@ -98,12 +100,20 @@ fn begin(seen: &Observed<'_>, status: &mut RolloutStatus, clusters: BTreeSet<Str
         Condition::new(ROLLED_BACK, false, reason::PROGRESSING, message),
         seen.now,
     );
-    status.undo = Some(UndoStatus { clusters: Vec::from_iter(clusters), since: seen.now });
+    status.undo = Some(UndoStatus {
+        revision: status.stable_revision,
+        keeps_objects: status.keeps_objects,
+        clusters: Vec::from_iter(clusters),
+        since: seen.now,
+    });
     take_turns(seen, status, |_| false);
 }
 
 /// Takes the next step of an undo that began in an earlier decision.
 pub(super) fn follow(seen: &Observed<'_>, status: &mut RolloutStatus) {
+    if status.phase != Phase::Undone {
+        return follow_behind_new_revision(seen, status);
+    }
     let Some(undo) = &mut status.undo else { return };
     let stable = status.stable_revision;
     let waits = |name: &String| status.stages.iter().any(|it| it.waiting.get(name) > Some(&stable));
@@ -141,6 +151,19 @@ pub(super) fn follow(seen: &Observed<'_>, status: &mut RolloutStatus) {
     take_turns(seen, status, |name| seen.unreached.get(name).is_some_and(answers));
 }
 
+/// A frozen cluster does not get the new revision, so without the undo it would keep the bad one.
+fn follow_behind_new_revision(seen: &Observed<'_>, status: &mut RolloutStatus) {
+    let Some(mut undo) = status.undo.take() else { return };
+    let is_still_undone = |name: &String| {
+        let mut stages = status.stages.iter().zip(&seen.clusters);
+        stages.any(|(stage, clusters)| {
+            clusters.contains(name) && status.revision_on(&stage.name, name) == undo.revision
+        })
+    };
+    undo.clusters.retain(|name| seen.unreached.contains_key(name) && is_still_undone(name));
+    status.undo = Some(undo).filter(|undo| !undo.clusters.is_empty());
+}
+
 /// Gives the next clusters of each stage the stable revision, once the earlier ones are done. After the
 /// stage's timeout they go on anyway, since they still run a bad revision.
 fn take_turns(seen: &Observed<'_>, status: &mut RolloutStatus, is_busy: impl Fn(&String) -> bool) {
@@ -162,8 +185,7 @@ fn take_turns(seen: &Observed<'_>, status: &mut RolloutStatus, is_busy: impl Fn(
 }
 
 /// A new revision may never reach the later stages, so their clusters stop waiting for their turn.
-pub(super) fn end(status: &mut RolloutStatus) {
-    status.undo = None;
+pub(super) fn end_turns(status: &mut RolloutStatus) {
     status.conditions.retain(|it| it.kind != ROLLED_BACK);
     for stage in &mut status.stages {
         stage.waiting.retain(|_, revision| *revision <= stage.revision);

@@ -265,6 +265,37 @@ fn undo_brings_no_variable_that_has_changed_during_a_freeze() {
 }
 
 #[test]
+fn undo_reaches_a_frozen_cluster_that_returns_after_the_next_commit() {
+    // The commit is a correction, or a revert, which needs no stage.
+    for next in [3, 1] {
+        let settings = |version| config_map("default", "settings", version);
+        let mut shop = Shop::with(&[("app", settings(1))]);
+        shop.add("app", "");
+        shop.hub.apply(
+            "{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {name: all}, spec: {\
+             resourceSelectors: [{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization}], \
+             stages: [{name: all, soak: 1h}]}}",
+        );
+        shop.rig.pass_seconds(5);
+        shop.commit("app", &settings(2));
+        shop.cluster.shows(VALUE, "<2>");
+        shop.hub.patch("cluster member1", freeze(true));
+        shop.rig.pass_seconds(5);
+        shop.rig.kill_agent("member1");
+        shop.hub.annotate("clusterstagedrollout all", "kogge.dev/undo-revision=2");
+        shop.rig.pass_seconds(5);
+        shop.commit("app", &settings(next));
+        shop.rig.pass_seconds(20);
+
+        shop.rig.start_agent("member1");
+        shop.cluster.shows(VALUE, "<1>");
+        shop.hub.shows("get clusterstagedrollout all -o jsonpath=<{.status.undo}>", "<>");
+        shop.hub.patch("cluster member1", freeze(false));
+        shop.cluster.shows(VALUE, &format!("<{next}>"));
+    }
+}
+
+#[test]
 fn operator_for_the_fleet_outlives_its_dependent_on_the_cluster() {
     let operator = definition("Database", "size") + &config_map("default", "operator", 1);
     let shop = Shop::with(&[("operator", operator), ("db", database("", ""))]);

@@ -83,7 +83,7 @@ pub struct OwnerStatus {
     pub history: Vec<ReleaseVersion>,
 }
 
-/// An entry in the history of a HelmRelease. Those of a Kustomization have neither field.
+/// An entry in the history of a HelmRelease. The entries of a Kustomization have neither field.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct ReleaseVersion {

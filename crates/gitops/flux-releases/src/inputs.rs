@@ -137,6 +137,10 @@ impl ReleaseController {
     }
 
     async fn is_current(&self, subject: &Subject, dependency: Value) -> bool {
+        // Its upgrade may have begun since `check_dependency`, while this release read its chart.
+        if !is_ready(dependency.clone()) {
+            return false;
+        }
         let is_passed_on = is_passed_on(&self.hub.cache, &dependency);
         let Ok(other) = serde_json::from_value::<HelmRelease>(dependency) else { return true };
         let repository = |it: &HelmRelease| self.repository_of(it).map(|(key, _)| key);

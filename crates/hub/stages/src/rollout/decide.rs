@@ -194,7 +194,9 @@ fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
         return complete(status);
     };
     let name = &next.name;
-    if next.approval && !is_requested(seen, status, RolloutRequest::Approve) {
+    // The approval of an empty stage also guards the stages behind it.
+    let guards_clusters = seen.clusters[reached..].iter().any(|it| !it.is_empty());
+    if next.approval && guards_clusters && !is_requested(seen, status, RolloutRequest::Approve) {
         let message = format!("revision {revision}: stage {name} waits for an approval");
         return (Phase::WaitingForApproval, message);
     }

@@ -62,6 +62,9 @@ pub struct RolloutStatus {
     pub undo: Option<UndoStatus>,
     /// After an automatic undo, clusters keep the objects that the stable revision lacks.
     pub keeps_objects: bool,
+    /// Clusters that an undo has taken back to their revision. They start no Job of it again.
+    #[schema(each("Name of a cluster."))]
+    pub undone_on: Vec<String>,
     pub conditions: Vec<Condition>,
 }
 

@@ -87,6 +87,7 @@ impl KustomizationController {
             Ok(omitted) => omitted,
             Err(message) => return Ok(Attempt::failed(&revision, reason::BUILD_FAILED, message)),
         };
+        self.drop_finished_jobs(kustomization, &mut rendered);
         if let Some(message) = kogge_dns::settings::refusal(rendered.iter().map(|it| &it.value)) {
             return Ok(Attempt::failed(&revision, reason::BUILD_FAILED, message));
         }

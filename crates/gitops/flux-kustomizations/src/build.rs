@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use kogge_api::{
     Message, condition, find_condition,
-    flux::{InventoryEntry, Kustomization},
+    flux::{InstanceStage, InventoryEntry, Kustomization},
     kind::KUSTOMIZATION,
     reason,
 };
@@ -25,7 +25,10 @@ use kogge_owners::{
     lineage::release_of,
     owner::{Owner, is_owner},
 };
-use kogge_sync::inventory::{Id, refers_to};
+use kogge_sync::{
+    inventory::{Id, refers_to},
+    pod::runs_once,
+};
 
 use super::{
     KustomizationController,
@@ -72,6 +75,21 @@ impl KustomizationController {
             Ok(rendered) => Ok((revision, rendered)),
             Err(failure) => Err(self.failed_build(kustomization, &revision, failure)),
         }
+    }
+
+    /// Leaves out the Jobs that a later revision has pruned before its undo. They would run an old
+    /// migration after the new one.
+    pub(super) fn drop_finished_jobs(&self, instance: &Kustomization, rendered: &mut Rendered) {
+        if !InstanceStage::of_metadata(&instance.metadata).is_some_and(|it| it.has_gone_back) {
+            return;
+        }
+        let stored = self.find(&instance.metadata.namespace, &instance.metadata.name);
+        // An instance that the undo creates again needs all its objects.
+        let Some(stored) = stored.filter(|it| !entries(it).is_empty()) else { return };
+        Arc::make_mut(rendered).retain(|object| {
+            let key = ObjectKey::of(&object.value);
+            !runs_once(&key) || entries(&stored).iter().any(|entry| refers_to(entry, &key))
+        });
     }
 
     pub(super) fn failed_build(

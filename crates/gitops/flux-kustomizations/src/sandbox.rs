@@ -116,6 +116,7 @@ impl KustomizationController {
         children::adapt(&self.hub, &instance, &source_of(&instance), &mut objects)
             .map_err(refuse)?;
         omissions::drop_second_flux(&self.hub, &instance, &mut objects);
+        self.drop_finished_jobs(&instance, &mut objects);
         Ok(Arc::unwrap_or_clone(objects).into_iter().map(|it| it.value).collect())
     }
 

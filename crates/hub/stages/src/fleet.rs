@@ -112,6 +112,7 @@ impl Fleet for FluxFleet {
                 sources: version.sources.clone(),
                 is_undo,
                 keeps_objects: rollout.keeps_objects(number),
+                has_gone_back: status.undone_on.contains(&cluster.name),
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
             wait: is_behind.then(wait),

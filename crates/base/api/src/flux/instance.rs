@@ -56,6 +56,9 @@ pub struct InstanceStage {
     /// No person has agreed to the undo yet, so objects that this revision lacks stay.
     #[serde(rename = "keep", skip_serializing_if = "std::ops::Not::not")]
     pub keeps_objects: bool,
+    /// The cluster has run a later revision, so the Jobs of this one must not start again.
+    #[serde(rename = "back", skip_serializing_if = "std::ops::Not::not")]
+    pub has_gone_back: bool,
 }
 
 impl InstanceStage {

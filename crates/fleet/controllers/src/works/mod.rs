@@ -55,8 +55,8 @@ use self::{
 /// The time between two requests to a cluster that still runs an old copy.
 const REMOVAL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The time between two checks of a staged revision that does not fit into its quota.
-const QUOTA_INTERVAL: Duration = Duration::from_secs(5);
+/// The time between two checks of a staged revision that waits for its quota or for a window.
+const STAGED_INTERVAL: Duration = Duration::from_secs(5);
 
 pub struct WorksController {
     hub: Shared,
@@ -345,7 +345,8 @@ impl Controller for WorksController {
         let Rendered { wanted, overridden } = rendered;
         let is_restaged = wanted.staging != self.hub.works.staging(key);
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
-        let again = again.or(wanted.awaits_quota().then_some(QUOTA_INTERVAL));
+        let is_held_back = wanted.awaits_quota() || wanted.awaits_window;
+        let again = again.or(is_held_back.then_some(STAGED_INTERVAL));
         let has_scripts = |it: &Value| interpreters::scripts(&self.hub, it).is_some();
         let is_held = !wanted.outdated.is_empty() && template.as_ref().is_some_and(has_scripts);
         let again = again.or(is_held.then_some(interpreters::RETRY));

@@ -11,7 +11,7 @@ use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, reserved::allows_overwrite};
 use kogge_state::{
     interpreters, marks, overrides,
-    rollouts::{revision::Version, storage},
+    rollouts::{Rollout, revision::Version, storage},
     services, stateless,
     templates::{self, recorded_policy},
     works::{
@@ -125,6 +125,7 @@ impl WorksController {
             arrivals: &|cluster| followers::arrivals(&moving, cluster),
             created_at: &|number| storage::created_at(&self.hub.cache, &rollout.key, number),
             has_copy: &|cluster| has_copy(&stored, cluster),
+            is_closed: &|cluster| self.is_closed(&rollout, cluster),
             is_older_than_freeze: &|cluster| {
                 let created = template.map(|it| object::text(it, "/metadata/creationTimestamp"));
                 created.and_then(|it| it.parse().ok()) < self.hub.standing(cluster).closed_since
@@ -151,6 +152,12 @@ impl WorksController {
             },
         };
         staged::apply(&input, rendered);
+    }
+
+    fn is_closed(&self, rollout: &Rollout, cluster: &Cluster) -> bool {
+        let stage = rollout.stage(cluster, (self.hub.now)());
+        let times = self.hub.standing(&cluster.name).times;
+        times.into_iter().chain(stage.map(|it| it.times)).any(|it| it.is_closed)
     }
 
     /// Holds the works that a TenantPolicy does not allow, and the credentials of clusters.

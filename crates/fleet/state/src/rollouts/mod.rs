@@ -72,8 +72,7 @@ impl Rollout {
 
     /// Whether the rollout may select an object with this key.
     pub fn covers(&self, key: &ObjectKey) -> bool {
-        let is_kind = may_be_staged(key) || self.is_for_windows() && runs_once(key);
-        is_kind
+        may_be_staged(key)
             && ["", key.namespace.as_str()].contains(&self.key.namespace.as_str())
             && self.check_definitions().all(|it| it != *key)
     }
@@ -103,14 +102,30 @@ impl Rollout {
     }
 
     fn matches(&self, template: &Value) -> bool {
-        if self.is_for_windows() {
-            return !runs_once(&ObjectKey::of(template)) || is_from_git_or_helm(template);
+        let runs_once = runs_once(&ObjectKey::of(template));
+        if runs_once && !is_from_git_or_helm(template) {
+            return false;
         }
+        if self.is_for_windows() {
+            return true;
+        }
+        let comes_with_workload = || {
+            let mut revisions = self.in_use().chain(self.revision(self.status.revision));
+            revisions.any(|it| it.has_owner_of(template))
+        };
+        if runs_once {
+            return may_be_in_stages(template) && (self.names(template) || comes_with_workload());
+        }
+        self.names(template)
+    }
+
+    /// Whether one of the rollout's selectors matches.
+    fn names(&self, template: &Value) -> bool {
         self.spec.selects(&policies::template(template, &policies::labels(template)))
     }
 
     /// The revisions that the stages run, and the stable one, which an undo restores.
-    fn in_use(&self) -> impl Iterator<Item = &Revision> {
+    pub fn in_use(&self) -> impl Iterator<Item = &Revision> {
         self.status
             .running()
             .chain([self.status.stable_revision])
@@ -175,14 +190,19 @@ pub fn windows_key() -> ObjectKey {
     ObjectKey::new(GROUP, CLUSTER_KIND, "", FOR_WINDOWS)
 }
 
-/// Objects that run once are in no stage, and only closed clusters hold some. Objects of every revision
-/// need their Namespace.
+/// Objects of every revision need their Namespace, so that is in no stage.
 pub fn may_be_staged(key: &ObjectKey) -> bool {
-    bindings::may_be_placed(key) && !runs_once(key) && !key.is_namespace()
+    bindings::may_be_placed(key) && !key.is_namespace()
         || policies::is_parent_kind(&key.group, &key.kind)
 }
 
-fn is_from_git_or_helm(template: &Value) -> bool {
+/// Whether a Job or a Pod can wait for a stage. Helm would wait for a hook on all clusters, before it
+/// changes anything that the first stage could test.
+pub fn may_be_in_stages(job: &Value) -> bool {
+    is_from_git_or_helm(job) && object::annotation(job, HELM_HOOK).is_none()
+}
+
+pub fn is_from_git_or_helm(template: &Value) -> bool {
     [KUSTOMIZATION_NAME, HELM_RELEASE_NAME].iter().any(|it| object::label(template, it).is_some())
         || [HELM_HOOK, "meta.helm.sh/release-name"]
             .iter()
@@ -241,7 +261,8 @@ impl Rollouts {
         let all = locks::read(&self.0);
         let covering = || all.values().filter(|it| it.covers(key) && !it.is_for_windows());
         let needs = |it: &Revision| {
-            it.objects.get(key).is_some_and(|found| found.is_dependency || template.is_none())
+            let found = it.objects.get(key);
+            found.is_some_and(|it| it.is_dependency || template.is_none() && !it.expires)
         };
         // A new rollout must not release the changes that another one holds back.
         let is_busy = |rollout: &Rollout| {
@@ -253,7 +274,9 @@ impl Rollouts {
         };
         let selecting = covering().filter(|it| template.is_some_and(|found| it.selects(found)));
         let is_relabelled = |it: &Rollout| template.is_some_and(|found| !it.matches(found));
-        let selecting = selecting.min_by_key(|it| !is_busy(it) && !is_relabelled(it));
+        let only_by_owner = |it: &Rollout| template.is_some_and(|found| !it.names(found));
+        let selecting =
+            selecting.min_by_key(|it| (!is_busy(it) && !is_relabelled(it), only_by_owner(it)));
         let found = selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned();
         drop(all);
         found.or_else(|| self.for_windows(key, template))

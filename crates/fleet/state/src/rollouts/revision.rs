@@ -1,9 +1,14 @@
 //! A revision of a staged rollout: its objects and their override policies, at one instant. Pure.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::OnceLock,
+};
 
 use kogge_api::flux::Artifact;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
+use kogge_owners::lineage::{kustomization_of, release_of};
+use kogge_sync::pod::runs_once;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -17,6 +22,26 @@ pub struct Revision {
     pub checks: BTreeMap<ObjectKey, Version>,
     /// The index of `policies`.
     pub overrides: Overrides,
+    owners: OnceLock<BTreeSet<OwnerInNamespace>>,
+}
+
+/// A Kustomization or a HelmRelease, with a namespace in which it has written a template.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct OwnerInNamespace {
+    owner: ObjectKey,
+    namespace: String,
+}
+
+impl OwnerInNamespace {
+    fn of(template: &Value) -> Option<Self> {
+        let namespace = object::namespace(template).to_owned();
+        Some(Self { owner: owner_of(template)?, namespace })
+    }
+}
+
+/// The HelmRelease or the Kustomization that has written an object of the hub.
+pub fn owner_of(object: &Value) -> Option<ObjectKey> {
+    release_of(object).or_else(|| kustomization_of(object))
 }
 
 /// An object in a revision. Later releases must be able to read this form.
@@ -34,6 +59,9 @@ pub struct Version {
     pub has_binding: bool,
     /// No cluster had it when it entered the rollout. So older revisions may delete it.
     pub is_new: bool,
+    /// The hub deletes this Job some time after its end, which is no change of the release.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub expires: bool,
     /// For a parent of instances: the artifacts of its sources.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: BTreeMap<String, Artifact>,
@@ -85,7 +113,29 @@ impl Revision {
         policies: BTreeMap<ObjectKey, Version>,
     ) -> Self {
         let overrides = Overrides::new(policies.values().map(Version::object));
-        Self { objects, policies, checks: BTreeMap::new(), overrides }
+        Self { objects, policies, overrides, ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn with_checks(self, checks: BTreeMap<ObjectKey, Version>) -> Self {
+        Self { checks, ..self }
+    }
+
+    fn owners_in_namespaces(&self) -> &BTreeSet<OwnerInNamespace> {
+        self.owners.get_or_init(|| {
+            let lasting = self.templates().filter(|key| !runs_once(key));
+            lasting.filter_map(|key| OwnerInNamespace::of(&self.objects[key].object())).collect()
+        })
+    }
+
+    /// The owners of the templates. An owner may come several times.
+    pub fn owners(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.owners_in_namespaces().iter().map(|it| &it.owner)
+    }
+
+    /// Whether the owner of a Job has written a template of this revision into the Job's namespace.
+    pub fn has_owner_of(&self, job: &Value) -> bool {
+        OwnerInNamespace::of(job).is_some_and(|it| self.owners_in_namespaces().contains(&it))
     }
 
     /// Whether the only difference is that running templates have entered or left the rollout, with
@@ -95,7 +145,7 @@ impl Revision {
         let is_untouched = |key| match (older.objects.get(key), self.objects.get(key)) {
             (Some(_), Some(_)) => self.has_same(older, key),
             (None, Some(now)) => !now.is_new,
-            (_, None) => exists(key),
+            (before, None) => exists(key) || before.is_some_and(|it| it.expires),
         };
         self.templates().ne(older.templates()) && keys().all(is_untouched)
     }
@@ -117,16 +167,22 @@ impl Revision {
         self.objects.iter().filter(|(_, object)| !object.is_dependency).map(|(key, _)| key)
     }
 
+    /// Whether a Job that clusters already have enters the rollout, as all do at an upgrade of kogge.
+    pub fn adds_running_job(&self, older: &Self) -> bool {
+        let enters = |key| !older.objects.contains_key(key);
+        self.objects.iter().any(|(key, it)| runs_once(key) && !it.is_new && enters(key))
+    }
+
     /// Returns the objects and policies that differ: `added`, `changed` or `removed`.
     pub fn changes_since<'a>(&'a self, older: &'a Self) -> Vec<(&'a ObjectKey, &'static str)> {
         let mut changes = Vec::new();
         for (now, before) in [(&self.objects, &older.objects), (&self.policies, &older.policies)] {
             changes.extend(now.iter().filter_map(|(key, version)| match before.get(key) {
                 Some(old) => old.differs_from(version).then_some((key, "changed")),
-                None => Some((key, "added")),
+                None => (version.is_new || !runs_once(key)).then_some((key, "added")),
             }));
-            let removed = before.keys().filter(|it| !now.contains_key(it));
-            changes.extend(removed.map(|it| (it, "removed")));
+            let removed = before.iter().filter(|(key, it)| !now.contains_key(key) && !it.expires);
+            changes.extend(removed.map(|(key, _)| (key, "removed")));
         }
         changes
     }

@@ -66,7 +66,7 @@ pub(super) fn read(cache: &Cache, rollout: &ObjectKey, number: u32) -> Option<Re
     let lists: Vec<Versions> = serde_json::from_slice(&bytes).ok()?;
     let mut lists = lists.into_iter().map(BTreeMap::from_iter);
     let revision = Revision::new(lists.next()?, lists.next()?);
-    Some(Revision { checks: lists.next().unwrap_or_default(), ..revision })
+    Some(revision.with_checks(lists.next().unwrap_or_default()))
 }
 
 pub fn created_at(cache: &Cache, rollout: &ObjectKey, number: u32) -> Option<Timestamp> {

@@ -41,6 +41,8 @@ pub struct DesiredObjects {
     pub outdated: BTreeSet<String>,
     /// New copies wait for an old one to end.
     pub awaits_old_copy: bool,
+    /// A closed cluster has the revision of a work, and does not get that work yet.
+    pub awaits_window: bool,
     pub staging: Option<Arc<Staging>>,
 }
 

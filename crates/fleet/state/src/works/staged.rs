@@ -60,6 +60,8 @@ pub struct StagingInput<'a> {
     pub created_at: &'a dyn Fn(u32) -> Option<Timestamp>,
     /// Whether a cluster has reported a copy of the template.
     pub has_copy: &'a dyn Fn(&str) -> bool,
+    /// Whether the times of a cluster or of its stage let no change in now.
+    pub is_closed: &'a dyn Fn(&Cluster) -> bool,
     /// Whether the template is older than the freeze of a cluster.
     pub is_older_than_freeze: &'a dyn Fn(&str) -> bool,
     /// Returns a message if a version of the template does not fit into its quota.
@@ -94,12 +96,17 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             Some(_) if input.awaits_override(name, revision, &rendered.overridden) => {
                 hold(name, rendered);
             }
+            Some((staged, _)) if input.would_start_again(name, sent) => {
+                transfer(name, staged, rendered);
+                keep_as_it_is(name, rendered);
+            }
             Some((staged, _)) if input.would_start(name) => {
                 // A deleted Job has no work left to hold, and its removal has to wait as well.
                 if input.template.is_none() {
                     transfer(name, staged, rendered);
                 }
-                input.withhold(name, revision, rendered);
+                keep_as_it_is(name, rendered);
+                rendered.wanted.awaits_window = !rollout.is_for_windows();
             }
             Some((staged, _)) => transfer(name, staged, rendered),
             None if rollout.is_for_windows() && input.moves_to(name) => {}
@@ -158,6 +165,12 @@ fn hold(cluster: &str, Rendered { wanted, overridden }: &mut Rendered) {
     overridden.remove(cluster);
 }
 
+/// Neither creates, changes nor deletes the objects of a template on a cluster.
+fn keep_as_it_is(cluster: &str, rendered: &mut Rendered) {
+    hold(cluster, rendered);
+    rendered.wanted.outdated.remove(cluster);
+}
+
 impl StagingInput<'_> {
     /// A failover or a drain may bring a workload to a frozen cluster, even one that was created after the
     /// freeze began. That also lets in the objects that the workload needs.
@@ -200,10 +213,20 @@ impl StagingInput<'_> {
 
     /// Whether a Job from before a freeze would start only now, for example after an uncordon.
     fn would_start(&self, cluster: &str) -> bool {
-        self.rollout.is_for_windows()
-            && runs_once(self.key)
-            && self.is_withheld(cluster)
-            && !self.moves_to(cluster)
+        let waits = || match self.rollout.is_for_windows() {
+            true => self.is_withheld(cluster),
+            false => !(self.has_copy)(cluster) && self.cluster(cluster).is_some_and(self.is_closed),
+        };
+        runs_once(self.key) && waits() && !self.moves_to(cluster)
+    }
+
+    /// Whether an undo would run the Job of an earlier revision, which a later one has removed or replaced.
+    fn would_start_again(&self, cluster: &String, revision: u32) -> bool {
+        let Rollout { status, .. } = self.rollout;
+        let both = self.rollout.revision(revision).zip(self.rollout.revision(status.revision));
+        runs_once(self.key)
+            && status.undone_on.contains(cluster)
+            && both.is_some_and(|(own, newest)| !own.has_same(newest, self.key))
     }
 
     /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that
@@ -237,7 +260,15 @@ impl StagingInput<'_> {
         let reads_waiting_object = || self.cluster(cluster).is_some_and(self.reads_waiting_object);
         // The next commit may delete a Job that has not begun. The cluster's revision still has it.
         let is_deleted = self.template.is_none();
-        !(self.has_copy)(cluster) && (is_selected || is_deleted || reads_waiting_object())
+        let is_added = is_selected && !self.rollout.is_for_windows() && self.is_new();
+        is_added
+            || !(self.has_copy)(cluster) && (is_selected || is_deleted || reads_waiting_object())
+    }
+
+    /// Whether the rollout itself has brought the template to its clusters.
+    fn is_new(&self) -> bool {
+        let newest = self.rollout.revision(self.rollout.status.revision);
+        newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new)
     }
 
     /// Returns the works for a stage with this revision, and the refusal of a quota. After a
@@ -300,9 +331,7 @@ impl StagingInput<'_> {
         if !self.is_withheld(cluster) {
             return;
         }
-        let newest = rollout.revision(rollout.status.revision);
-        let is_new = newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new);
-        let is_removed = is_new
+        let is_removed = self.is_new()
             && !rollout.is_for_windows()
             && !rollout.keeps_objects(revision)
             && rollout.revision(revision).is_some();

@@ -8,6 +8,7 @@ use kogge_flux::stages::{self, Health};
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 use kogge_state::{rollouts::Rollout, works::staged::outlasts_undo};
+use kogge_sync::pod::runs_once;
 
 use super::{
     RolloutController,
@@ -54,7 +55,9 @@ impl RolloutController {
                 _ => self.rate_parent(parent, cluster, health),
             }
         });
-        let placed = stable.objects.keys().filter(|it| cache.stored_binding(it).is_some());
+        // An undo starts no Job.
+        let lasting = stable.objects.keys().filter(|it| !runs_once(it));
+        let placed = lasting.filter(|it| cache.stored_binding(it).is_some());
         let copies = placed.map(|it| self.rate_template(rollout, it, cluster, number));
         let newest = rollout.revision(rollout.status.revision).filter(|_| !keeps_objects);
         let added = newest

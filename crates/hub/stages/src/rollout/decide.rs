@@ -38,6 +38,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     undo::follow(seen, &mut status);
     let stepped = step(seen, &mut status);
     hold_closed(seen, &mut status);
+    undo::record_clusters(seen, &mut status);
     let is_complete = stepped.as_ref().map_or(status.phase, |it| it.0) == Phase::Complete;
     let lags = |it: &RolloutStatus| it.stages.iter().any(|stage| !stage.waiting.is_empty());
     let stepped = if is_complete && (lags(before) || lags(&status)) {

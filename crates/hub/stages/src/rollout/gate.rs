@@ -14,7 +14,7 @@ use kogge_state::{
     reports::{ObjectReport, copy::on_cluster},
     rollouts::{Rollout, revision::Revision},
 };
-use kogge_sync::{fault, status::is_built_in};
+use kogge_sync::{fault, pod::runs_once, status::is_built_in};
 use serde_json::Value;
 
 use super::RolloutController;
@@ -98,7 +98,10 @@ impl RolloutController {
         let stable = rollout.revision(status.stable_revision).into_iter();
         let deleted =
             stable.flat_map(|it| it.objects.keys()).filter(|it| self.hub.cache.get(it).is_none());
-        let templates: Vec<_> = newest.objects.keys().chain(deleted).filter(is_placed).collect();
+        let mut templates: Vec<_> =
+            newest.objects.keys().chain(deleted).filter(is_placed).collect();
+        // The result of a Job says nothing about the revisions after its own.
+        templates.retain(|key| !runs_once(key) || starts_job(rollout, newest, key));
         let parents = self.parents_in(newest);
         let fleet = FluxFleet::of(&self.state());
         let of_cluster = |cluster: &Cluster| {
@@ -239,6 +242,14 @@ impl RolloutController {
         let dependencies = copy.objects.iter().filter(|it| *it != key && it.kind != "Namespace");
         dependencies.filter_map(rate_object).fold(own, Gate::max)
     }
+}
+
+fn starts_job(rollout: &Rollout, newest: &Revision, key: &ObjectKey) -> bool {
+    let stable = rollout.revision(rollout.status.stable_revision);
+    newest.objects.get(key).is_some_and(|job| match stable.and_then(|it| it.objects.get(key)) {
+        Some(earlier) => earlier.differs_from(job),
+        None => job.is_new,
+    })
 }
 
 /// Rates one object on one cluster.

@@ -83,6 +83,9 @@ impl Change {
         let complete =
             rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
         if since(status.revision).is_some_and(|it| it.is_empty()) {
+            if complete.is_some_and(|it| present.adds_running_job(it)) {
+                return Some(Self::Proven);
+            }
             rollout.revision(status.revision).filter(|it| present.adds_sources(it))?;
             return match status.phase {
                 Phase::Complete => Some(Self::Proven),

@@ -10,11 +10,12 @@ use kogge_placement::overrides::OverridePolicy;
 use kogge_state::{
     interpreters, overrides, policies,
     rollouts::{
-        Rollout,
-        revision::{Revision, Version},
+        Rollout, may_be_in_stages,
+        revision::{Revision, Version, owner_of},
     },
     templates,
 };
+use kogge_sync::pod::runs_once;
 use serde_json::{Value, json};
 
 use super::RolloutController;
@@ -43,6 +44,8 @@ impl RolloutController {
             kogge_model::object::uid(&stored).clone_into(&mut version.uid);
             version.is_dependency = dependencies.contains(key);
             version.has_binding = binding.is_some();
+            version.expires =
+                runs_once(key) && !stored["spec"]["ttlSecondsAfterFinished"].is_null();
             version.is_new = match newest.and_then(|it| it.objects.get(key)) {
                 Some(known) => known.is_new,
                 None => binding.is_some_and(|it| !self.has_copies(key, &it)),
@@ -64,7 +67,7 @@ impl RolloutController {
             let written = self.hub.written.of(&cache.value(&key)?);
             Some((key, Version::of(written)))
         });
-        Revision { checks: checks.collect(), ..Revision::new(objects, policies.collect()) }
+        Revision::new(objects, policies.collect()).with_checks(checks.collect())
     }
 
     /// The Kustomizations and HelmReleases of a rollout that have instances.
@@ -88,12 +91,27 @@ impl RolloutController {
         let binding = |key: &ObjectKey| cache.stored_binding(key);
         let mut templates = BTreeSet::new();
         let mut dependencies = BTreeSet::new();
-        for key in templates::all(cache).into_iter().filter(|it| rollout.covers(it)) {
+        let mut owners = BTreeSet::new();
+        let mut covered = templates::all(cache);
+        covered.retain(|it| rollout.covers(it));
+        // A Job may belong to the rollout by the owner of an earlier template.
+        covered.sort_by_key(runs_once);
+        for key in covered {
             let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {
                 continue;
             };
-            let owner = || self.hub.rollouts.of(&key, Some(&template));
-            if rollout.selects(&template) && owner().is_some_and(|it| it.key == rollout.key) {
+            let found = || self.hub.rollouts.of(&key, Some(&template));
+            let place = owner_of(&template).map(|owner| (owner, key.namespace.clone()));
+            let is_first_job = || {
+                runs_once(&key)
+                    && may_be_in_stages(&template)
+                    && place.as_ref().is_some_and(|it| owners.contains(it))
+                    && found().is_none_or(|it| it.is_for_windows())
+            };
+            if rollout.selects(&template) && found().is_some_and(|it| it.key == rollout.key)
+                || is_first_job()
+            {
+                owners.extend(place.filter(|_| !runs_once(&key)));
                 let places_all =
                     own_binding.read().is_some_and(|it: ResourceBinding| it.spec.propagate_deps);
                 let needed = interpreters::dependencies(&self.hub, &template)

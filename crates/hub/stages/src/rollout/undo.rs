@@ -191,3 +191,19 @@ pub(super) fn end_turns(status: &mut RolloutStatus) {
         stage.waiting.retain(|_, revision| *revision <= stage.revision);
     }
 }
+
+/// Lists each cluster that goes back to an earlier revision, until it gets a later one.
+pub(super) fn record_clusters(seen: &Observed<'_>, status: &mut RolloutStatus) {
+    let before = &seen.rollout.status;
+    let mut undone = Vec::new();
+    for (stage, clusters) in status.stages.iter().zip(&seen.clusters) {
+        for name in clusters {
+            let had = before.revision_on(&stage.name, name);
+            let has = status.revision_on(&stage.name, name);
+            if has < had || has == had && before.undone_on.contains(name) {
+                undone.push(name.clone());
+            }
+        }
+    }
+    status.undone_on = undone;
+}

@@ -80,8 +80,13 @@ impl Controller for DeletionsController {
         // Without its previous state, a listed object may have replaced another one.
         let may_be_deleted =
             change.object.is_none() || change.previous.is_none() || last.is_deleting();
-        if !may_be_deleted || self.hub.works.deletions(key).is_empty() {
+        if !may_be_deleted {
             return Vec::new();
+        }
+        if self.hub.works.deletions(key).is_empty() {
+            // The return of an object to Git has cancelled its deletion.
+            let is_stored = self.hub.cache.get(&deletions::record_key(key)).is_some();
+            return Vec::from_iter(is_stored.then(|| key.clone()));
         }
         if !is_data(&last.value()) {
             locks::lock(&self.patient).insert(key.clone());

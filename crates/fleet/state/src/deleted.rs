@@ -24,7 +24,17 @@ pub fn observe(hub: &Context, key: &ObjectKey, now: Option<&Object>, is_listed: 
     };
     if let Some(last) = last {
         hub.works.record_deletion(key, &last, || bound_clusters(hub, key));
+    } else if let Some(now) = now.filter(|it| is_new(hub, key, it)) {
+        hub.works.record_return(key, || {
+            let template = Some(now.value()).filter(crate::rollouts::is_from_git_or_helm)?;
+            Some(object::uid(&template).to_owned())
+        });
     }
+}
+
+/// At the hub's start, the cache already has each object that it lists.
+fn is_new(hub: &Context, key: &ObjectKey, now: &Object) -> bool {
+    hub.cache.get(key).is_none_or(|cached| cached.revision == now.revision)
 }
 
 fn bound_clusters(hub: &Context, key: &ObjectKey) -> Vec<String> {

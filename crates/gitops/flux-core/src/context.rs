@@ -70,6 +70,9 @@ pub trait Fleet: Send + Sync {
     /// The artifacts of a source that staged rollouts run, or need for an undo.
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact>;
 
+    /// Marks the coming deletion of a template as one that its return to Git cancels.
+    fn announce_removal(&self, key: &ObjectKey, uid: &str);
+
     /// A client that impersonates `user` on a cluster, or else has the rights of its agent.
     fn client(&self, cluster: &str, user: Option<String>) -> Client;
 

@@ -253,7 +253,7 @@ impl Applier<'_> {
                 continue;
             }
             let resource = self.to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
-            request::pass_on(self.hub, self.me, &self.request, &key);
+            request::announce(&self.to, &self.request, &live);
             let uid = Some(object::uid(&live).to_owned());
             let options = DeleteOptions { uid, ..DeleteOptions::default() };
             match admitted

@@ -96,6 +96,10 @@ impl Keeper {
                     to.hub.events.record(Event::about(release, false, reason::KEPT, why.clone()));
                     this.renders.leave(key, entry(&live));
                 }
+                let to = &this.subject.to;
+                if stays.is_none() && !to.is_remote() && !is_hook_or_revision(&live) {
+                    request::announce(to, &request::of(&to.hub, &this.subject.owner()), &live);
+                }
                 stays.is_some()
             })
         })

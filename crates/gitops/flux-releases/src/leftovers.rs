@@ -151,12 +151,12 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
 }
 
 async fn delete(subject: &Subject, admitted: &Admitted, live: &Value) -> Result<(), Error> {
-    let Subject { key: me, to, .. } = subject;
+    let to = &subject.to;
     let key = ObjectKey::of(live);
     if to.reason_to_keep(&key, &|_| false).await.is_some() {
         return Ok(());
     }
-    request::pass_on(&to.hub, me, &request::of(&to.hub, &subject.owner()), &key);
+    request::announce(to, &request::of(&to.hub, &subject.owner()), live);
     let resource = to.resource(object::text(live, "/apiVersion"), &key.kind).await?;
     // The deletion fails if another owner has written the object since it was read.
     let resource_version = Some(object::resource_version(live).to_owned());

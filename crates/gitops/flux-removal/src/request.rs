@@ -12,7 +12,10 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_flux_core::{
-    context::Context, destination::sharing::values_of, rules::ownership::named, stages, upgrade,
+    context::Context,
+    destination::{Destination, sharing::values_of},
+    rules::ownership::named,
+    stages, upgrade,
 };
 use kogge_model::{ObjectKey, duration, object};
 use kogge_owners::{
@@ -20,7 +23,7 @@ use kogge_owners::{
     owner::{Owner, is_owner},
 };
 use kogge_sync::fields::entries;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::releases::git_source;
 
@@ -83,11 +86,27 @@ pub fn pass_on(hub: &Context, deleter: &ObjectKey, request: &OpenRequest, delete
             RequestCause::Labels | RequestCause::HeldBeforeUpgrade => RequestCause::Person,
             other => other,
         };
-        hub.removals.pass_on(
-            deleted,
-            OpenRequest { time: request.time, cause, is_deletion: true, writers },
-        );
+        let time = request.time;
+        let is_from_git = is_from_git(request);
+        hub.removals
+            .pass_on(deleted, OpenRequest { time, cause, is_deletion: true, is_from_git, writers });
     }
+}
+
+/// Call it before an owner deletes one of its objects.
+pub fn announce(to: &Destination, request: &OpenRequest, live: &Value) {
+    let key = ObjectKey::of(live);
+    if to.is_on_hub(&key) {
+        pass_on(&to.hub, to.owner(), request, &key);
+    }
+    if let Some(fleet) = to.fleet().filter(|_| is_from_git(request) && !is_owner(&key)) {
+        fleet.announce_removal(&key, object::uid(live));
+    }
+}
+
+/// Whether the removals of a request pass the stages, and a revert cancels them.
+pub fn is_from_git(request: &OpenRequest) -> bool {
+    !request.is_deletion || request.is_from_git
 }
 
 fn of_deletion(hub: &Context, owner: &Owner) -> OpenRequest {
@@ -98,6 +117,8 @@ fn of_deletion(hub: &Context, owner: &Owner) -> OpenRequest {
         time: edited_at(hub, owner),
         cause: if is_from_before { RequestCause::Unknown } else { RequestCause::Person },
         is_deletion: true,
+        // A start of the hub may have lost the writer's request.
+        is_from_git: is_from_before && maker(hub, owner).is_some(),
         writers: writers(hub, owner),
     });
     if let Some(cause) = inherited_cause(owner).filter(|_| is_from_before) {

@@ -125,6 +125,10 @@ impl Fleet for FluxFleet {
         kogge_flux::stages::artifacts_of(source, pinned)
     }
 
+    fn announce_removal(&self, key: &ObjectKey, uid: &str) {
+        self.hub.works.announce_removal(key, uid);
+    }
+
     fn client(&self, cluster: &str, user: Option<String>) -> Client {
         self.hub.apis.client(cluster, user)
     }

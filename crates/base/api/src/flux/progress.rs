@@ -37,6 +37,9 @@ pub struct OpenRequest {
     pub cause: RequestCause,
     /// Whether it deletes this object itself.
     pub is_deletion: bool,
+    /// Whether that deletion comes from Git or from a chart, and not from a person's request to the hub.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_from_git: bool,
     /// Kustomizations and HelmReleases that have written this object.
     #[schema(each("Kind, namespace and name."))]
     pub writers: Vec<String>,

@@ -54,6 +54,9 @@ pub struct Version {
     /// Empty for policies, and in revisions of older releases.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub uid: String,
+    /// The uid that the object had before it left Git and returned. Clusters have kept that object.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    first_uid: String,
     /// A workload of the revision refers to it.
     pub is_dependency: bool,
     pub has_binding: bool,
@@ -95,11 +98,23 @@ impl Version {
     /// An object that was deleted and created again differs, even with the same content. Sources
     /// that only one version has do not count, since the rollout's progress adds and removes them.
     pub fn differs_from(&self, other: &Self) -> bool {
-        let is_replaced = !self.uid.is_empty() && !other.uid.is_empty() && self.uid != other.uid;
+        let uids = [self, other].map(Self::first_uid);
+        let is_replaced = !uids.contains(&"") && uids[0] != uids[1];
         let has_other_files = |(id, own): (&String, &Artifact)| {
             other.sources.get(id).is_some_and(|it| it.digest != own.digest)
         };
         self.content != other.content || is_replaced || self.sources.iter().any(has_other_files)
+    }
+
+    fn first_uid(&self) -> &str {
+        if self.first_uid.is_empty() { &self.uid } else { &self.first_uid }
+    }
+
+    /// Makes this a version of the same object on the clusters as an earlier one.
+    pub fn continue_from(&mut self, earlier: &Self) {
+        if earlier.first_uid() != self.uid {
+            earlier.first_uid().clone_into(&mut self.first_uid);
+        }
     }
 
     pub fn has_replicas(&self) -> bool {

@@ -22,6 +22,9 @@ pub struct Deletion {
     /// The uids of all deleted objects of this name. A later stage may still get one of them.
     deleted: BTreeSet<String>,
     pub propagation: Propagation,
+    /// The object has left Git or a chart. Its return there cancels the deletion.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_from_git: bool,
     /// The hub may not have rendered the object yet, so a missing work proves nothing.
     #[serde(skip)]
     pub is_early: bool,
@@ -84,6 +87,8 @@ impl Works {
     pub fn record_deletion(&self, key: &ObjectKey, last: &Value, placed: impl Fn() -> Vec<String>) {
         let mut inner = self.lock();
         let uid = object::uid(last);
+        let is_from_git = inner.announced.remove(key).is_some_and(|it| it == uid);
+        inner.returned.remove(key);
         let propagation = propagation(last);
         if propagation == Propagation::Orphan {
             inner.orphaning.insert(key.clone(), uid.to_owned());
@@ -104,14 +109,48 @@ impl Works {
                 None if !placed.contains(name) => continue,
                 _ => uid.to_owned(),
             };
-            let new = || Deletion { runs, is_early, ..Deletion::default() };
+            let new = || Deletion { runs, is_from_git, is_early, ..Deletion::default() };
             let deletion = works.deletions.entry(key.clone()).or_insert_with(new);
-            deletion.deleted.insert(uid.to_owned());
+            if deletion.deleted.insert(uid.to_owned()) {
+                deletion.is_from_git &= is_from_git;
+            }
             // The finalizer that shows the propagation may go before the object does.
             if deletion.propagation.is_default() {
                 deletion.propagation = propagation;
             }
         }
+    }
+
+    /// Call it before a Kustomization or a HelmRelease deletes a template that it no longer renders.
+    pub fn announce_removal(&self, key: &ObjectKey, uid: &str) {
+        self.lock().announced.insert(key.clone(), uid.to_owned());
+    }
+
+    /// Cancels such a deletion on the clusters that it has not reached. `returned_uid` is that of the
+    /// template with this key, if Git or a chart has created it.
+    pub fn record_return(&self, key: &ObjectKey, returned_uid: impl FnOnce() -> Option<String>) {
+        let mut inner = self.lock();
+        let is_open = |works: &ClusterWorks| {
+            let has_begun = || works.is_deleting(key) && works.listeners.is_open();
+            let deletion = works.deletions.get(key);
+            deletion.is_some_and(|it| it.is_from_git && it.record != Record::Outdated)
+                && !has_begun()
+        };
+        if !inner.clusters.values().any(is_open) {
+            return;
+        }
+        let Some(uid) = returned_uid() else { return };
+        for works in inner.clusters.values_mut().filter(|it| is_open(it)) {
+            if !works.deletions[key].deleted.contains(&uid) {
+                works.change(key, |works| drop(works.deletions.remove(key)));
+            }
+        }
+        inner.returned.insert(key.clone(), uid);
+    }
+
+    /// Whether clusters keep the former object of this key in place of the one with this uid.
+    pub fn has_returned(&self, key: &ObjectKey, uid: &str) -> bool {
+        self.lock().returned.get(key).is_some_and(|it| it == uid)
     }
 
     /// Whether a deleted template has left its pods running. That lasts until it exists again.

@@ -79,6 +79,10 @@ struct Inner {
     preserved: BTreeSet<ObjectKey>,
     /// The uids of the templates that were deleted without their pods.
     orphaning: BTreeMap<ObjectKey, String>,
+    /// The uids of the templates that their owner is about to delete, since they have left Git.
+    announced: BTreeMap<ObjectKey, String>,
+    /// The uids of the templates whose creation has cancelled such a deletion.
+    returned: BTreeMap<ObjectKey, String>,
     /// Counts how often a cluster has joined. The count identifies a join, so that a set that was
     /// begun before the cluster left is not completed afterwards.
     joins: u64,

@@ -42,6 +42,11 @@ impl RolloutController {
             let binding = cache.stored_binding(key);
             let mut version = Version::of(self.hub.written.of(&stored));
             kogge_model::object::uid(&stored).clone_into(&mut version.uid);
+            let has_returned = self.hub.works.has_returned(key, &version.uid);
+            let mut earlier = rollout.revisions.values().rev().filter_map(|it| it.objects.get(key));
+            if let Some(earlier) = earlier.find(|it| has_returned || it.uid == version.uid) {
+                version.continue_from(earlier);
+            }
             version.is_dependency = dependencies.contains(key);
             version.has_binding = binding.is_some();
             version.expires =

@@ -1,7 +1,7 @@
 //! The state that Flux's controllers share, and their questions to the fleet.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::Deref,
     sync::{Arc, Mutex},
 };
@@ -33,10 +33,20 @@ pub type Copies = Vec<(String, Result<Value, String>)>;
 pub struct Staged {
     /// `None` if the revision lacks the parent.
     pub parent: Option<Value>,
+    /// The hub has the revision, and it lacks the parent.
+    pub is_absent: bool,
     pub stage: InstanceStage,
     pub overrides: Vec<OverridePolicy>,
     /// The gate's answer, if the hub has a newer version of the parent, its overrides or its sources.
     pub wait: Option<Wait>,
+}
+
+/// The objects that a user's rollout runs on some stage, or that its undo would restore.
+pub struct StagedObjects {
+    pub rollout: ObjectKey,
+    pub objects: BTreeSet<ObjectKey>,
+    /// The definitions of its checks.
+    pub checks: Vec<ObjectKey>,
 }
 
 /// The versions of parents and of their sources that a plan renders.
@@ -66,6 +76,11 @@ pub trait Fleet: Send + Sync {
 
     /// The version of a parent that a cluster gets, if a staged rollout selects the parent.
     fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged>;
+
+    /// Whether a user's rollout has an object among its [`StagedObjects`].
+    fn is_in_stages(&self, key: &ObjectKey) -> bool;
+
+    fn staged_objects(&self) -> Vec<StagedObjects>;
 
     /// The artifacts of a source that staged rollouts run, or need for an undo.
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact>;

@@ -5,10 +5,11 @@
 //! in the result of an instance become further instances.
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
-//! `children` (the result of an instance), `departed` (clusters that have left), `triggers` with `pace`.
+//! `deletion`, `children` (the result of an instance), `departed` (clusters that have left), `triggers` with `pace`.
 
 pub mod children;
 mod decide;
+mod deletion;
 pub mod departed;
 mod manifest;
 mod pace;

@@ -19,7 +19,6 @@ use kogge_flux_core::{
     parents::{has_results, is_asked},
     stages,
 };
-use kogge_flux_removal::request;
 use kogge_model::{
     ObjectKey, locks, object,
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
@@ -127,7 +126,11 @@ impl Parents {
         locks::lock(&self.known).extend(is_asked.then(|| key.clone()));
         let is_parent = is_asked && !has_results(&object);
         if object::is_deleting(&object) {
-            return if is_parent { self.finish(&Owner::of(object)).await } else { Ok(None) };
+            return if is_parent {
+                self.leave(Owner::of(object), instances).await
+            } else {
+                Ok(None)
+            };
         }
         let is_new =
             object["status"]["conditions"].is_null() || is_parent && !has_instances(&object);
@@ -155,7 +158,7 @@ impl Parents {
     }
 
     /// The instances on the clusters of the fleet, by cluster.
-    fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Owner> {
+    pub(super) fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Owner> {
         let clusters = self.hub.fleet.clusters();
         let all = stages::instances(&self.hub.cache, parent).into_iter().map(Owner::of);
         let own = all.filter_map(|instance| {
@@ -168,13 +171,15 @@ impl Parents {
         own.collect()
     }
 
-    async fn advance(
+    pub(super) async fn advance(
         &self,
         parent: &Owner,
         instances: BTreeMap<String, Owner>,
     ) -> Result<Requeue, Error> {
         let Owner { key, stored, .. } = parent;
-        self.set_finalizer(parent, true).await?;
+        if !parent.is_deleting() {
+            self.set_finalizer(parent, true).await?;
+        }
         let policy = self.hub.fleet.instance_policy(stored);
         let clusters = self.hub.tenants.limits_of(stored).mark(self.hub.fleet.clusters());
         let policy = policy.as_ref();
@@ -188,6 +193,9 @@ impl Parents {
             dropped,
             is_recovering,
         });
+        if parent.is_deleting() && !is_recovering {
+            self.plan_staged_removal(parent, &instances, &mut plan);
+        }
         let written = self.write_all(parent, &mut plan, instances).await?;
         if let Some(policy) = policy {
             self.record_preservation(policy, written.values().flatten().flatten()).await?;
@@ -228,7 +236,7 @@ impl Parents {
     }
 
     /// Stores `preserveResourcesOnDeletion` in the instances, since the policy may be deleted first.
-    async fn record_preservation(
+    pub(super) async fn record_preservation(
         &self,
         policy: &Policy,
         instances: impl Iterator<Item = &Owner>,
@@ -275,9 +283,15 @@ impl Parents {
                 Versions::Newest => None,
                 Versions::Staged => self.hub.fleet.staged(&parent.stored, cluster),
             };
-            let is_absent = staged.as_ref().is_some_and(|it| it.parent.is_none());
-            let manifest = || self.manifest(parent, cluster, staged, &mut targets);
-            (!is_absent).then(manifest).map(|it| (cluster.name.clone(), it))
+            let manifest = if staged.as_ref().is_some_and(|it| it.parent.is_none()) {
+                // Only its removal takes a parent off a cluster, and no undo does.
+                let stays = !parent.is_deleting() || staged.is_some_and(|it| !it.is_absent);
+                let stored = instances.get(&cluster.name).filter(|it| stays && !it.is_deleting());
+                Ok(stored?.stored.clone())
+            } else {
+                self.manifest(parent, cluster, staged, &mut targets)
+            };
+            Some((cluster.name.clone(), manifest))
         });
         Previewed {
             instances: all.collect(),
@@ -345,24 +359,7 @@ impl Parents {
         Ok(())
     }
 
-    /// Deletes the instances, and lets the parent go. It waits for no cluster.
-    async fn finish(&self, parent: &Owner) -> Result<Option<Requeue>, Error> {
-        let instances = stages::instances(&self.hub.cache, &parent.key);
-        let instances: Vec<Owner> = instances.into_iter().map(Owner::of).collect();
-        if let Some(policy) = &self.hub.fleet.instance_policy(&parent.stored) {
-            self.record_preservation(policy, instances.iter()).await?;
-        }
-        let keeps_objects = parent.spec.suspend;
-        let request = request::of_parent(&self.hub, parent);
-        for instance in &instances {
-            request::pass_on(&self.hub, &parent.key, &request, &instance.key);
-            delete(&self.hub, &instance.key, keeps_objects).await?;
-        }
-        self.set_finalizer(parent, false).await?;
-        Ok(Some(None))
-    }
-
-    async fn set_finalizer(&self, parent: &Owner, holds: bool) -> Result<(), Error> {
+    pub(super) async fn set_finalizer(&self, parent: &Owner, holds: bool) -> Result<(), Error> {
         let Owner { key, metadata, .. } = parent;
         let mut all = metadata.finalizers.clone();
         if all.iter().any(|it| it == FLUX_FINALIZER) == holds {

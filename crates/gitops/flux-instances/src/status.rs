@@ -46,6 +46,9 @@ pub(super) fn of(parent: &Owner, plan: &Plan, instances: &Instances, now: Timest
         set_condition(&mut conditions, it.observed(generation), now);
     }
     let mut status = json!({"observedGeneration": generation, "conditions": conditions});
+    if let Some(request) = parent.status.open_request.as_ref().filter(|_| parent.is_deleting()) {
+        status["openRequest"] = json!(request);
+    }
     if let Some(request) = parent.annotation(REQUESTED_AT) {
         status["lastHandledReconcileAt"] = request.into();
     }

@@ -62,11 +62,16 @@ pub fn keeps_objects(hub: &Context, owner: &Owner) -> bool {
     let has_new_parent = parent.as_ref().is_some_and(|it| it.metadata.creation_timestamp > created);
     let mark = owner.annotation(INSTANCE_PRESERVED);
     // After the revert of a rename, the next owner is a new object with this very name.
-    let returns = mark == Some(RETURNS) || has_new_parent && !leaving::is_dropped(hub, owner);
+    let returns = is_back_in_git(owner) || has_new_parent && !leaving::is_dropped(hub, owner);
     // A policy preserves the objects only at the deletion of the parent.
     let is_preserved = mark == Some("true") && (parent.is_none() || has_new_parent);
     let is_replaced = returns || is_name_awaited(hub, owner);
     owner.spec.suspend || is_preserved || is_replaced && !owner.is_approved()
+}
+
+/// Whether Git lists a deleted owner again.
+pub fn is_back_in_git(owner: &Owner) -> bool {
+    owner.annotation(INSTANCE_PRESERVED) == Some(RETURNS)
 }
 
 /// An instance that moves between a policy and a directory keeps its name on the hub. The next one can

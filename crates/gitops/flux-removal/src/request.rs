@@ -202,11 +202,6 @@ fn time_of_writer(
         .or_else(|| is_running.then(|| time_of_change(hub, writer, depth)))
 }
 
-/// The request for which a parent is deleted. It stores none, since it goes at once.
-pub fn of_parent(hub: &Context, parent: &Owner) -> OpenRequest {
-    of_deletion(hub, parent)
-}
-
 /// The time of an owner's deletion, or else of the last change of its spec.
 pub(super) fn edited_at(hub: &Context, owner: &Owner) -> Timestamp {
     let last_write = || {

@@ -10,7 +10,7 @@ use kogge_api::{
     rollout::Phase,
 };
 use kogge_client::Client;
-use kogge_flux::{Copies, Fleet, Staged};
+use kogge_flux::{Copies, Fleet, Staged, StagedObjects};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
@@ -86,7 +86,8 @@ impl Fleet for FluxFleet {
         let revision = rollout.revision(number);
         let Some((revision, version)) = revision.and_then(|it| Some((it, it.objects.get(&key)?)))
         else {
-            return Some(Staged { wait: Some(wait()), ..Staged::default() });
+            let is_absent = revision.is_some();
+            return Some(Staged { is_absent, wait: Some(wait()), ..Staged::default() });
         };
         let newest = rollout.revision(rollout.status.revision);
         let content = version.object();
@@ -107,6 +108,7 @@ impl Fleet for FluxFleet {
             awaits_undo || status.phase == Phase::Undone && number <= status.stable_revision;
         Some(Staged {
             parent: Some(content),
+            is_absent: false,
             stage: InstanceStage {
                 revision: number,
                 sources: version.sources.clone(),
@@ -117,6 +119,25 @@ impl Fleet for FluxFleet {
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
             wait: is_behind.then(wait),
         })
+    }
+
+    fn is_in_stages(&self, key: &ObjectKey) -> bool {
+        let mut all = self.hub.rollouts.all().into_iter().filter(|it| !it.is_for_windows());
+        all.any(|rollout| rollout.in_use().any(|it| it.objects.contains_key(key)))
+    }
+
+    fn staged_objects(&self) -> Vec<StagedObjects> {
+        let all = self.hub.rollouts.all().into_iter().filter(|it| !it.is_for_windows());
+        all.map(|rollout| {
+            let versions = rollout.in_use().flat_map(|it| &it.objects);
+            let lasting = versions.filter(|(_, version)| !version.expires);
+            StagedObjects {
+                rollout: rollout.key.clone(),
+                objects: lasting.map(|(key, _)| key.clone()).collect(),
+                checks: rollout.check_definitions().collect(),
+            }
+        })
+        .collect()
     }
 
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact> {

@@ -11,7 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_api::{
     Condition, ObjectMeta, condition,
-    flux::{Artifact, INSTANCES, Instance, InstanceStage, StageRun},
+    flux::{
+        Artifact, INSTANCE_PRESERVED, INSTANCES, Instance, InstanceStage, OpenRequest, StageRun,
+    },
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
 };
@@ -40,7 +42,7 @@ use crate::{
 
 pub use kogge_owners::lineage::{instances, top_parent};
 
-pub use self::rating::{Health, health, health_after_undo};
+pub use self::rating::{Health, health, health_after_undo, removal};
 
 const BY_ROLLOUT: &str = "ByRollout";
 pub const KEPT_BY_UNDO: &str =
@@ -51,18 +53,31 @@ pub const REQUESTS: [&str; 3] =
     [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
 
 /// The labels and annotations that only concern a parent itself.
-const OWN: [&str; 6] = [
+const OWN: [&str; 7] = [
     KUSTOMIZATION_NAME,
     KUSTOMIZATION_NAMESPACE,
     LAST_APPLIED,
     APPROVE_DELETIONS,
     INSTANCES,
+    INSTANCE_PRESERVED,
     BOOTSTRAP_HELD,
 ];
 
 /// Whether an object has instances, and so can be in a revision.
 pub fn is_staged_parent(object: &Value) -> bool {
     has_instances(object) && !object::is_deleting(object)
+}
+
+/// Whether a parent has left Git, and stays until its removal has passed the stages.
+pub fn is_leaving_parent(object: &Value) -> bool {
+    has_instances(object)
+        && object::is_deleting(object)
+        && OpenRequest::deserialize(&object["status"]["openRequest"]).is_ok_and(|it| it.is_from_git)
+}
+
+/// Whether a stage may run a parent.
+pub fn may_run(parent: &Value) -> bool {
+    is_staged_parent(parent) || is_leaving_parent(parent)
 }
 
 /// The part of a parent that its instances get. A suspension never waits for a rollout.

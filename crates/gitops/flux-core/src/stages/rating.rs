@@ -88,6 +88,14 @@ pub fn health_after_undo(
     Some(if is_done && children.any(|it| is_stuck(&it)) { Health::Suspended } else { health })
 }
 
+/// The state of a parent's removal from a cluster. `None` once the cluster has no instance.
+pub fn removal(cache: &Cache, parent: &ObjectKey, cluster: &str) -> Option<String> {
+    let instance = Owner::find(cache, &key_on(cluster, parent))?;
+    let ready = instance.condition(condition::READY).filter(|it| !it.is_true());
+    let why = ready.map(|it| format!(": {}", it.message)).unwrap_or_default();
+    Some(format!("{parent} on {cluster}: it is not removed yet{why}"))
+}
+
 fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> Health {
     let key = ObjectKey::of(instance);
     let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);

@@ -38,7 +38,7 @@ impl Removals {
         let mut all = BTreeMap::<_, Self>::new();
         for kind in [KUSTOMIZATION, HELM_RELEASE] {
             let mut dropped = BTreeSet::new();
-            for (_, parent) in side.parents(kind) {
+            for (_, parent) in side.parents(kind, Versions::Staged) {
                 let previewed =
                     Parents::new(side.hub.clone(), kind).preview(&parent, Versions::Staged);
                 dropped

@@ -11,6 +11,7 @@ use kogge_flux_core::{
     artifacts::git::Git,
     context::{Shared, Versions},
     parents::is_parent,
+    stages,
 };
 use kogge_flux_instances::Parents;
 use kogge_flux_kustomizations::{KustomizationController, Obstacle};
@@ -80,7 +81,7 @@ impl Side {
         let mut roots = Roots::new();
         let mut waiting = Vec::new();
         for (kind, parent) in
-            [KUSTOMIZATION, HELM_RELEASE].into_iter().flat_map(|it| self.parents(it))
+            [KUSTOMIZATION, HELM_RELEASE].into_iter().flat_map(|it| self.parents(it, versions))
         {
             let key = ObjectKey::of(&parent);
             let origin = |cluster: &str| Origin {
@@ -112,14 +113,16 @@ impl Side {
         (roots, waiting)
     }
 
-    pub fn parents(&self, kind: Kind) -> Vec<(Kind, Value)> {
+    pub fn parents(&self, kind: Kind, versions: Versions) -> Vec<(Kind, Value)> {
         let all = self.hub.cache.all(kind.group, kind.name).into_iter();
         let all = all
             .filter(|(key, _)| !self.hub.is_left_to_clusters(key))
             .map(|(_, stored)| stored.value());
-        all.filter(|it| is_parent(&self.hub, it) && !object::is_deleting(it))
-            .map(|it| (kind, it))
-            .collect()
+        let runs = |parent: &Value| {
+            !object::is_deleting(parent)
+                || versions == Versions::Staged && stages::is_leaving_parent(parent)
+        };
+        all.filter(|it| is_parent(&self.hub, it) && runs(it)).map(|it| (kind, it)).collect()
     }
 
     /// Renders these Kustomizations and those in their results, level by level. `present` is the

@@ -26,9 +26,7 @@ pub(super) fn describe(reader: &Reader, git: &Git, plan: &mut Plan) -> Vec<Diffe
     let live = &reader.live;
     let mut differences = Vec::new();
     let keys = live.hub.cache.keys(|(group, kind)| policies::is_parent_kind(group, kind));
-    for parent in
-        keys.iter().filter_map(|it| live.hub.cache.value(it)).filter(stages::is_staged_parent)
-    {
+    for parent in keys.iter().filter_map(|it| live.hub.cache.value(it)).filter(stages::may_run) {
         let key = ObjectKey::of(&parent);
         let Some(policy) = live.policies.select_for_instances(&parent) else { continue };
         let limits = live.hub.tenants.limits_of(&parent);

@@ -13,6 +13,7 @@ use kogge_sync::pod::runs_once;
 use super::{
     RolloutController,
     gate::{Gate, Rating},
+    observed::Presence,
 };
 use crate::fleet::FluxFleet;
 
@@ -65,7 +66,11 @@ impl RolloutController {
             .flat_map(|it| &it.objects)
             .filter(|(key, it)| it.is_new && !stable.objects.contains_key(key));
         let removals = added.filter_map(|(key, _)| self.open_removal(key, cluster, number));
-        let all = copies.chain(instances).chain(removals);
+        let gone = stable.objects.keys().filter(|it| self.presence(it) == Presence::Gone);
+        let lost = gone.map(|key| {
+            Gate::new(Rating::Skipped, &format!("{key} was deleted on the hub; apply it again"))
+        });
+        let all = copies.chain(instances).chain(removals).chain(lost);
         all.filter(|it| it.rating != Rating::Empty && !it.rating.is_healthy()).max()
     }
 

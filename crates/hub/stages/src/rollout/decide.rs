@@ -162,6 +162,11 @@ fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
             status.changes.clear();
             return Some(complete(status));
         }
+        Some(Change::Done(changes)) => {
+            status.changes.clone_from(changes);
+            status.previous_revision = 0;
+            return Some(complete(status));
+        }
         Some(Change::Untested(changes)) => status.changes.clone_from(changes),
         None => {}
     }

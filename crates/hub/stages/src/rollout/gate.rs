@@ -103,6 +103,11 @@ impl RolloutController {
         // The result of a Job says nothing about the revisions after its own.
         templates.retain(|key| !runs_once(key) || starts_job(rollout, newest, key));
         let parents = self.parents_in(newest);
+        let stable = rollout.revision(status.stable_revision);
+        let mut removed = stable.map(|it| self.parents_in(it)).unwrap_or_default();
+        removed.retain(|it| {
+            object::is_deleting(it) && !newest.objects.contains_key(&ObjectKey::of(it))
+        });
         let fleet = FluxFleet::of(&self.state());
         let of_cluster = |cluster: &Cluster| {
             let instances = parents.iter().map(|parent| {
@@ -114,7 +119,9 @@ impl RolloutController {
             let copies = templates
                 .iter()
                 .map(|it| self.rate_template(rollout, it, cluster, status.revision));
-            (cluster.name.clone(), copies.chain(instances).max().unwrap_or_default())
+            let removals = removed.iter().map(|it| self.rate_removal(it, cluster));
+            let all = copies.chain(instances).chain(removals);
+            (cluster.name.clone(), all.max().unwrap_or_default())
         };
         let clusters = self.policies.clusters();
         clusters
@@ -127,7 +134,23 @@ impl RolloutController {
     /// The hub's present version of the parents in a revision.
     pub(super) fn parents_in(&self, revision: &Revision) -> Vec<Value> {
         let keys = revision.objects.keys().filter(|it| is_parent_kind(&it.group, &it.kind));
-        keys.filter_map(|it| self.hub.cache.value(it)).filter(stages::is_staged_parent).collect()
+        keys.filter_map(|it| self.hub.cache.value(it)).filter(stages::may_run).collect()
+    }
+
+    /// Rates a cluster that has to lose a parent. The absence has to soak as well.
+    fn rate_removal(&self, parent: &Value, cluster: &Cluster) -> Gate {
+        let key = ObjectKey::of(parent);
+        let health = match stages::removal(&self.hub.cache, &key, &cluster.name) {
+            Some(why) => Some(Health::Waiting(why)),
+            None if self.selects(parent, cluster) => Some(Health::Ready),
+            None => None,
+        };
+        self.rate_parent(parent, cluster, health)
+    }
+
+    fn selects(&self, parent: &Value, cluster: &Cluster) -> bool {
+        let policy = self.policies.select_for_instances(parent);
+        policy.is_some_and(|it| instances::selects(&it, cluster, false))
     }
 
     pub(super) fn rate_parent(
@@ -138,12 +161,8 @@ impl RolloutController {
     ) -> Gate {
         let key = ObjectKey::of(parent);
         let name = &cluster.name;
-        let policy = || self.policies.select_for_instances(parent);
         let is_forbidden = self.hub.tenants.limits_of(parent).forbidding(cluster).is_some();
-        if is_forbidden
-            || health.is_none()
-                && policy().is_none_or(|it| !instances::selects(&it, cluster, false))
-        {
+        if is_forbidden || health.is_none() && !self.selects(parent, cluster) {
             return Gate::default();
         }
         match health {

@@ -50,12 +50,13 @@ use kogge_state::{
     reports::Reports,
     rollouts::{self, Rollout, is_rollout, revision::Revision, storage},
 };
+use kogge_sync::pod::runs_once;
 use serde_json::json;
 
 pub use self::restored::Comparison;
 use self::{
     decide::{awaits_cause, decide},
-    observed::{Change, Observed},
+    observed::{Change, Observed, Presence},
 };
 
 /// The time between two health checks of a rollout in progress.
@@ -115,9 +116,12 @@ impl RolloutController {
             if is_checked { gate::of_stages(rollout, &clusters, &rated) } else { Vec::new() };
         let current = clusters[..gates.len()].last().map_or(&[][..], Vec::as_slice);
         let stable = rollout.revision(rollout.status.stable_revision);
-        let exists = |key: &ObjectKey| self.hub.cache.get(key).is_some();
+        let exists = |key: &ObjectKey| self.presence(key) == Presence::Exists;
         let is_whole = |revision: &Revision| {
-            revision.objects.iter().all(|(key, it)| it.is_dependency || exists(key))
+            revision
+                .objects
+                .iter()
+                .all(|(key, it)| it.is_dependency || runs_once(key) || exists(key))
         };
         let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
         let ahead = fleet.iter().filter_map(|Cluster { name, .. }| {
@@ -126,7 +130,7 @@ impl RolloutController {
         });
         Observed {
             rollout,
-            change: present.and_then(|it| Change::of(rollout, it, exists)),
+            change: present.and_then(|it| Change::of(rollout, it, |key| self.presence(key))),
             clusters: clusters.iter().map(names).collect(),
             gates,
             checks: self.read_checks(rollout, current, &rated),

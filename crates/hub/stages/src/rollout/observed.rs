@@ -6,7 +6,10 @@ use jiff::Timestamp;
 use kogge_api::rollout::{CheckStatus, Phase};
 use kogge_model::{ObjectKey, text::first_lines};
 use kogge_placement::stages::OnFailure;
-use kogge_state::rollouts::{Rollout, revision::Revision};
+use kogge_state::{
+    policies,
+    rollouts::{Rollout, revision::Revision},
+};
 
 use super::gate::Gate;
 
@@ -70,16 +73,46 @@ pub(super) enum Change {
     MoreSources,
     /// The differences from the stable revision.
     Untested(Vec<String>),
+    /// A person's delete has already made all these differences on all clusters.
+    Done(Vec<String>),
+}
+
+/// The state on the hub of an object that a revision has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Presence {
+    Exists,
+    /// The stages carry its removal out.
+    Removed,
+    /// A person has deleted the parent or the namespace, which acts on all clusters at once.
+    Gone,
 }
 
 impl Change {
     pub fn of(
         rollout: &Rollout,
         present: &Revision,
-        exists: impl Fn(&ObjectKey) -> bool,
+        presence: impl Fn(&ObjectKey) -> Presence,
     ) -> Option<Self> {
         let status = &rollout.status;
+        let exists = |key: &ObjectKey| presence(key) == Presence::Exists;
         let since = |number| rollout.revision(number).map(|it| present.changes_since(it));
+        let changes = since(status.stable_revision);
+        let line = |(key, how): &(&ObjectKey, &str)| match presence(key) {
+            Presence::Gone => {
+                format!("{key} was deleted on the hub, and so on all clusters at once")
+            }
+            _ => format!("{key} {how}"),
+        };
+        let lines = || first_lines(changes.iter().flatten().map(line), MAX_LISTED_CHANGES);
+        let is_gone = |(key, _): &(&ObjectKey, &str)| presence(key) == Presence::Gone;
+        // An override policy leaves the revision together with its object.
+        let mut objects = changes
+            .iter()
+            .flatten()
+            .filter(|(key, how)| *how != "removed" || key.group != policies::GROUP);
+        if changes.iter().flatten().any(is_gone) && objects.all(is_gone) {
+            return Some(Self::Done(lines()));
+        }
         let complete =
             rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
         if since(status.revision).is_some_and(|it| it.is_empty()) {
@@ -93,15 +126,13 @@ impl Change {
                 _ => Some(Self::MoreSources),
             };
         }
-        let changes = since(status.stable_revision);
         if status.revision == 0
             || complete.is_some_and(|it| present.only_reselects(it, exists))
             || changes.as_ref().is_some_and(Vec::is_empty)
         {
             return Some(Self::Proven);
         }
-        let lines = changes.iter().flatten().map(|(key, how)| format!("{key} {how}"));
-        Some(Self::Untested(first_lines(lines, MAX_LISTED_CHANGES)))
+        Some(Self::Untested(lines()))
     }
 }
 

@@ -128,7 +128,7 @@ impl RolloutController {
         let is_outdated = |key: &ObjectKey| {
             let name = Instance::name_on_hub(&key.name, &cluster.name);
             let instance = cache.value(&ObjectKey { name, ..key.clone() })?;
-            let parent = cache.value(key).filter(stages::is_staged_parent)?;
+            let parent = cache.value(key).filter(stages::may_run)?;
             let written =
                 InstanceStage::of(&instance).filter(|_| !object::is_deleting(&instance))?;
             let assigned = fleet.staged(&parent, cluster);

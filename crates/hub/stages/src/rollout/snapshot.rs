@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_engine::cache::Object;
 use kogge_flux::stages;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
 use kogge_placement::overrides::OverridePolicy;
 use kogge_state::{
     interpreters, overrides, policies,
@@ -18,7 +18,7 @@ use kogge_state::{
 use kogge_sync::pod::runs_once;
 use serde_json::{Value, json};
 
-use super::RolloutController;
+use super::{RolloutController, observed::Presence};
 
 impl RolloutController {
     pub(super) fn snapshot(&self, rollout: &Rollout) -> Revision {
@@ -41,7 +41,7 @@ impl RolloutController {
             let Some(stored) = cache.value(key) else { continue };
             let binding = cache.stored_binding(key);
             let mut version = Version::of(self.hub.written.of(&stored));
-            kogge_model::object::uid(&stored).clone_into(&mut version.uid);
+            object::uid(&stored).clone_into(&mut version.uid);
             let has_returned = self.hub.works.has_returned(key, &version.uid);
             let mut earlier = rollout.revisions.values().rev().filter_map(|it| it.objects.get(key));
             if let Some(earlier) = earlier.find(|it| has_returned || it.uid == version.uid) {
@@ -73,6 +73,19 @@ impl RolloutController {
             Some((key, Version::of(written)))
         });
         Revision::new(objects, policies.collect()).with_checks(checks.collect())
+    }
+
+    pub(super) fn presence(&self, key: &ObjectKey) -> Presence {
+        let cache = &self.hub.cache;
+        let is_parent = policies::is_parent_kind(&key.group, &key.kind);
+        let is_gone = match cache.get(key) {
+            Some(stored) if is_parent && stored.is_deleting() => false,
+            Some(_) => return Presence::Exists,
+            // A parent that returns to Git leaves its instances to the next one.
+            None if is_parent => stages::instances(cache, key).iter().all(object::is_deleting),
+            None => templates::namespace_of(key).is_some_and(|it| cache.get(&it).is_none()),
+        };
+        if is_gone { Presence::Gone } else { Presence::Removed }
     }
 
     /// The Kustomizations and HelmReleases of a rollout that have instances.

@@ -172,7 +172,8 @@ impl KustomizationController {
             pruned.waits_for.map(|other| removal::prune_wait(applier.me, &other, &pruned.waiting));
         let held = pruned.held.as_ref().filter(|_| pruned.skips_wait);
         let prune_wait = waits
-            .or(held.map(|it| Condition::new(condition::PRUNED, false, condition::PRUNE_HELD, it)));
+            .or(held.map(|it| Condition::new(condition::PRUNED, false, condition::PRUNE_HELD, it)))
+            .or_else(|| removal::last::condition(&pruned.needed));
         let attempt = match (pruned.forbidden, pruned.held) {
             (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
             (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),

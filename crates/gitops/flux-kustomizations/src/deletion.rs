@@ -128,6 +128,7 @@ impl KustomizationController {
             removal::check(&self.hub, owner, decided.iter().map(|it| &it.fate))?;
         }
         let mut plan = last_prune(to, decided);
+        applier.spare_needed(&mut plan);
         let missing = applier.cannot_prune(&plan).await?;
         if !to.is_remote() && self.lost_its_rights(&to.identity, missing.is_some()) {
             if !plan.delete.is_empty() {
@@ -149,6 +150,9 @@ impl KustomizationController {
         self.prune(applier, &admitted, &mut plan, object, revision).await?;
         if let Some(child) = first {
             return Err(removal::wait(me, &format!("for the removal of {}", named(&child))).into());
+        }
+        if let Some(message) = removal::last::wait(&plan.needed) {
+            return Err(Wait::Stage(message).into());
         }
         let deleted_now = plan.delete.len() > plan.kept.len();
         if kustomization.spec.deletion_policy.as_deref() == Some("WaitForTermination") {

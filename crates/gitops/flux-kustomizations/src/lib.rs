@@ -93,6 +93,9 @@ pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
 /// The longest wait until objects are checked for health after a recovery.
 const AFTER_RECOVERY: Duration = Duration::from_secs(15);
 
+/// The time between two checks whether a removal has passed its stages.
+const WHILE_STAGED: Duration = Duration::from_secs(10);
+
 pub struct KustomizationController {
     hub: Shared,
     git: Git,
@@ -161,9 +164,11 @@ impl KustomizationController {
         if attempt.applied.is_none() {
             attempt.open_request = open_request;
         }
-        let prune_pause =
-            attempt.prune_wait.as_ref().filter(|it| it.reason == reason::REMOVAL_WAITS);
-        let prune_pause = prune_pause.map(|_| removal::pause(&self.hub, &before));
+        let prune_pause = attempt.prune_wait.as_ref().and_then(|wait| match &*wait.reason {
+            reason::REMOVAL_WAITS => Some(removal::pause(&self.hub, &before)),
+            reason::WAITING_FOR_STAGE => Some(WHILE_STAGED),
+            _ => None,
+        });
         attempt.details.duration = started.elapsed();
         attempt.details.changes = self.changes.get(key);
         attempt.details.commit = self.commit(kustomization, &attempt.revision).await;

@@ -6,6 +6,7 @@ use kogge_api::{
     Message, ObjectMeta, condition, find_condition,
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
 };
+use kogge_flux_removal::last::Needed;
 use kogge_model::{ObjectKey, command, well_known::APPROVE_DELETIONS};
 use kogge_sync::{
     gate::Deletion,
@@ -60,6 +61,8 @@ pub(super) struct Pruned {
     pub held_ids: Vec<String>,
     /// The right that the ServiceAccount lacks to prune. Then nothing is pruned.
     pub forbidden: Option<String>,
+    /// The objects that stay until the stages have carried out the removal of the others.
+    pub needed: Needed,
     /// The owner that some objects wait for.
     pub waits_for: Option<ObjectKey>,
     pub waiting: Vec<InventoryEntry>,

@@ -14,7 +14,7 @@ use kogge_flux_core::{
     destination::{Admitted, Destination, Place},
     rules::ownership::named,
 };
-use kogge_flux_removal::{self as removal, request};
+use kogge_flux_removal::{self as removal, last, request};
 use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
@@ -112,7 +112,8 @@ impl KustomizationController {
         let decided = self.decide_about(applier, facts, &departed).await?;
         let mut steps: Vec<_> = decided.into_iter().map(|it| (it.entry, it.step)).collect();
         keep_used_namespaces(&applier.to, &mut steps).await;
-        let plan = prune::plan(kustomization, rendered, steps);
+        let mut plan = prune::plan(kustomization, rendered, steps);
+        applier.spare_needed(&mut plan);
         let deletion = Deletion {
             content: defined_content(&applier.to, &plan.delete).await,
             ..prune::deletion(kustomization, rendered, &plan, is_unchanged)
@@ -232,6 +233,21 @@ impl KustomizationController {
 }
 
 impl Applier<'_> {
+    /// Takes the objects that [go last](last) out of the deletions of a plan.
+    pub(super) fn spare_needed(&self, plan: &mut Pruned) {
+        if self.to.is_remote() || !request::is_from_git(&self.request) {
+            return;
+        }
+        let deleted = plan.delete.iter().filter_map(inventory::key).collect();
+        let needed = last::needed(self.hub, self.me, &deleted);
+        let is_needed = |entry: &mut InventoryEntry| {
+            inventory::key(entry).is_some_and(|it| needed.contains_key(&it))
+        };
+        plan.keep.extend(plan.delete.extract_if(.., is_needed));
+        plan.keep.sort();
+        plan.needed = needed;
+    }
+
     /// Deletes objects, the last applied first. So a Namespace follows the objects in it.
     async fn delete(
         &self,

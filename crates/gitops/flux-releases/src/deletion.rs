@@ -1,11 +1,11 @@
 //! Uninstalls the release of a deleted HelmRelease, and then lets the object go.
 
-use kogge_api::{flux::HelmRelease, reason};
+use kogge_api::{condition, find_condition, flux::HelmRelease, reason};
 use kogge_engine::{events::Event, runner::Requeue};
 use kogge_flux_core::destination::Place;
 use kogge_flux_removal as removal;
 use kogge_model::well_known::APPROVE_DELETIONS;
-use kogge_release::{Action, Carried, Storage};
+use kogge_release::{Action, Carried, Obstacle, Storage};
 
 use super::{ReleaseController, Stop, Subject, children, leftovers, succession, windows};
 
@@ -29,6 +29,10 @@ impl ReleaseController {
             let mut status = subject.it.status.clone();
             // After a failure the data only stays, so that holds no removal.
             let _ = leftovers::sweep(subject, &mut status).await;
+            let pruned = find_condition(&status.conditions, condition::PRUNED);
+            if let Some(wait) = pruned.filter(|it| it.reason == reason::WAITING_FOR_STAGE) {
+                return Err(Obstacle::new(reason::WAITING_FOR_STAGE, wait.to_message()).into());
+            }
             leftovers::await_end(subject).await?;
             children::write(subject, &Carried::default(), &mut status).await?;
         }

@@ -1,13 +1,20 @@
 //! Decides which objects stay although a run of Helm deletes them.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use jiff::Timestamp;
-use kogge_api::{condition::whole_seconds, reason};
+use kogge_api::{Message, condition::whole_seconds, reason};
 use kogge_client::Error;
 use kogge_engine::events::Event;
 use kogge_flux_core::{destination::Destination, rules::ownership::named};
-use kogge_flux_removal::{self as removal, request};
+use kogge_flux_removal::{
+    self as removal,
+    last::{self, Needed},
+    request,
+};
 use kogge_model::{
     ObjectKey, object,
     well_known::{CONFLICT_RESOLUTION, HELM_HOOK, HELM_REVISION_PREFIX},
@@ -35,6 +42,7 @@ pub(super) struct Keeper {
     started: Timestamp,
     /// They are decided at the first deletion, which may come long after the start.
     fates: OnceCell<Fates>,
+    needed: OnceLock<Needed>,
 }
 
 /// The reason why an object stays.
@@ -58,7 +66,8 @@ impl Keeper {
         }
         let started = (subject.to.hub.now)();
         let subject = subject.clone();
-        Arc::new(Self { subject, action, renders, before, started, fates: OnceCell::new() })
+        let fates = OnceCell::new();
+        Arc::new(Self { subject, action, renders, before, started, fates, needed: OnceLock::new() })
     }
 
     fn is_uninstall(&self) -> bool {
@@ -75,6 +84,7 @@ impl Keeper {
         for live in self.before.iter().filter_map(|key| self.subject.to.value(key)) {
             let fate = fates.get(&ObjectKey::of(&live));
             if !fate.is_some_and(|fate| self.deletes(fate))
+                || self.wait_for_stages(&ObjectKey::of(&live), &fates).is_some()
                 || self.reason_to_keep(&live, &fates).await.is_some()
             {
                 return true;
@@ -156,8 +166,16 @@ impl Keeper {
             Some(fate) if !self.deletes(&fate) => {
                 Some(Stays::ForNow(format!("{key} is kept until an approval")))
             }
+            Some(_) if let Some(wait) = self.wait_for_stages(&key, decided) => {
+                Some(Stays::ForNow(wait.text))
+            }
             Some(_) => self.reason_to_keep(live, decided).await.map(Stays::ForNow),
         })
+    }
+
+    fn wait_for_stages(&self, key: &ObjectKey, fates: &Fates) -> Option<Message> {
+        let needed = self.needed.get_or_init(|| needed_by_stages(&self.subject, fates));
+        last::wait(needed).filter(|_| needed.contains_key(key))
     }
 
     fn deletes(&self, fate: &Fate) -> bool {
@@ -184,6 +202,16 @@ impl Keeper {
             || object::name(live).starts_with(&Target::present(release).revision_prefix());
         is_own && !is_protected(live)
     }
+}
+
+/// The objects among these that [go last](last).
+pub(super) fn needed_by_stages(subject: &Subject, fates: &Fates) -> Needed {
+    let Subject { key: me, to, .. } = subject;
+    if to.is_remote() || !request::is_from_git(&request::of(&to.hub, &subject.owner())) {
+        return Needed::new();
+    }
+    let deleted = fates.iter().filter(|(_, fate)| **fate == Fate::Deleted);
+    last::needed(&to.hub, me, &deleted.map(|(key, _)| key.clone()).collect())
 }
 
 /// See [`removal::observe`].

@@ -105,6 +105,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
         fates =
             keeper::fates(subject, &facts, given_up.iter().filter_map(key).collect(), None).await?;
     }
+    let needed = keeper::needed_by_stages(subject, &fates);
     let mut waiting = Vec::new();
     let mut wait = None;
     let mut awaited = None;
@@ -127,6 +128,9 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
             (Fate::Left(doubt), _) => {
                 removal::leave(to, &subject.object, &live, &doubt).await?;
                 continue;
+            }
+            (Fate::Deleted, _) if needed.contains_key(&key) => {
+                wait = removal::last::condition(&needed);
             }
             (Fate::Deleted, Ok(admitted)) => {
                 delete(subject, &admitted, &live).await?;

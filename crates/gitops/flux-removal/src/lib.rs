@@ -3,7 +3,7 @@
 //!
 //! Reading order: `request` (when the change began, and why) with `labels`, `others` (what else it has
 //! changed) with `lag`, `releases`, `commits` and `inputs`, `fates` (the call of the decision), `left` (the data
-//! that stays), and `applied` (the record that other removals read). A deleted owner then waits for its
+//! that stays), `last` (the objects that stages still need), and `applied` (the record that other removals read). A deleted owner then waits for its
 //! `dependents`, for the users of its names in `dns`, and last for the `ending` of its objects.
 
 pub mod applied;
@@ -15,6 +15,7 @@ mod fates;
 mod inputs;
 pub mod labels;
 mod lag;
+pub mod last;
 mod left;
 mod others;
 pub mod releases;

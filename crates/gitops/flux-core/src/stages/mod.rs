@@ -300,7 +300,7 @@ fn results(instance: &Value) -> Vec<ObjectKey> {
         .collect()
 }
 
-fn source_keys(reader: &Value) -> Vec<ObjectKey> {
+pub fn source_keys(reader: &Value) -> Vec<ObjectKey> {
     if let Some((namespace, name)) = text(reader, "/status/helmChart").split_once('/') {
         return vec![HELM_CHART.key(namespace, name)];
     }

@@ -52,6 +52,10 @@ pub struct RolloutStatus {
     /// Changes of the newest revision.
     #[schema(each("An object and its change."))]
     pub changes: Vec<String>,
+    /// Number of times that stored revisions have changed without a rollout.
+    ///
+    /// They follow commits that render the same objects, and changes of unstaged Secrets and ConfigMaps.
+    pub amendments: u32,
     /// Revision of each stage.
     pub stages: Vec<StageStatus>,
     /// Last stage that has received the newest revision.

@@ -105,6 +105,10 @@ pub const PARTED: &str = "kogge.dev/parted";
 pub const FAILED_OVER_FROM: &str = "kogge.dev/failed-over-from";
 /// The annotation of a Cluster or a rollout with the time until which no window or freeze applies.
 pub const OPEN_UNTIL: &str = "kogge.dev/open-until";
+/// With `true`, a change of a Secret or a ConfigMap reaches all stages at once, and no undo takes it back.
+pub const UNSTAGED: &str = "kogge.dev/unstaged";
+/// With `true`, a HelmRelease without instances runs its hooks on all stages at once.
+pub const UNSTAGED_HOOKS: &str = "kogge.dev/unstaged-hooks";
 /// The annotation of a Cluster with the namespaces in which kogge changes nothing, with commas.
 pub const PAUSED_NAMESPACES: &str = "kogge.dev/paused-namespaces";
 /// The annotation with the time after which the hub alone declares an unreachable cluster dead: a

@@ -55,3 +55,10 @@ pub fn values<'a>(object: &'a Value, name: &str) -> [Option<&'a str>; 2] {
 pub fn key(name: &str) -> String {
     format!("kustomize.toolkit.fluxcd.io/{name}")
 }
+
+/// Whether the changes of an object pass the stages and the undos of its rollout.
+pub fn is_unstaged(object: &Value) -> bool {
+    let is_kind = object["apiVersion"] == "v1"
+        && ["Secret", "ConfigMap"].contains(&object::text(object, "kind"));
+    is_kind && object::annotation(object, kogge_model::well_known::UNSTAGED) == Some("true")
+}

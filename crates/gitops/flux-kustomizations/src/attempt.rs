@@ -16,7 +16,7 @@ use kogge_flux_core::{
 use kogge_flux_removal::{self as removal, applied::Run};
 use kogge_flux_sources::on_cluster;
 use kogge_git::RenderedObject;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
 use kogge_owners::ignore::IgnoreRules;
 use kogge_sync::{canonical, gate::Change};
 use serde_json::Value;
@@ -207,10 +207,12 @@ async fn record(
         last.revision == revision
             && last.generation == owner.metadata.generation
             && spec::inputs(kustomization).is_empty()
+            && flux::InstanceStage::of_metadata(&owner.metadata)
+                .is_none_or(|it| it.unstaged.is_empty())
     });
     let digest = known.map_or_else(
         || {
-            let all: Vec<u8> = rendered.iter().flat_map(|it| canonical::bytes(&it.value)).collect();
+            let all: Vec<u8> = rendered.iter().flat_map(|it| content(&it.value)).collect();
             canonical::hash(&all)
         },
         |last| last.digest.clone(),
@@ -223,6 +225,16 @@ async fn record(
         objects.extend(located.into_iter().flatten().map(|(_, manifest)| manifest));
     }
     run.record(to, &objects).await
+}
+
+/// The bytes of an object without its stage, which changes with each commit.
+fn content(object: &Value) -> Vec<u8> {
+    if object::annotation(object, flux::INSTANCE_STAGE).is_none() {
+        return canonical::bytes(object);
+    }
+    let mut object = object.clone();
+    object["metadata"]["annotations"][flux::INSTANCE_STAGE].take();
+    canonical::bytes(&object)
 }
 
 /// Gives the cluster the sources that the applied objects name.

@@ -27,6 +27,7 @@ use kogge_owners::{
 };
 use kogge_sync::{
     inventory::{Id, refers_to},
+    marks::is_unstaged,
     pod::runs_once,
 };
 
@@ -181,7 +182,29 @@ impl KustomizationController {
         self.build_with(kustomization, source, options).await
     }
 
+    /// The unstaged Secrets and ConfigMaps of an instance may come from a later artifact than `source`.
     pub(super) async fn build_with(
+        &self,
+        kustomization: &Kustomization,
+        source: SourceFiles,
+        options: Options,
+    ) -> Result<Rendered, Failure> {
+        let Some(later) = source.for_unstaged(&kustomization.metadata) else {
+            return self.build_artifact(kustomization, source, options).await;
+        };
+        let mut rendered = self.build_artifact(kustomization, source, options.clone()).await?;
+        let later = self.build_artifact(kustomization, later, options).await?;
+        for unstaged in later.iter().filter(|it| is_unstaged(&it.value)) {
+            let key = ObjectKey::of(&unstaged.value);
+            let mut all = Arc::make_mut(&mut rendered).iter_mut();
+            if let Some(earlier) = all.find(|it| ObjectKey::of(&it.value) == key) {
+                earlier.clone_from(unstaged);
+            }
+        }
+        Ok(rendered)
+    }
+
+    pub(super) async fn build_artifact(
         &self,
         kustomization: &Kustomization,
         source: SourceFiles,

@@ -120,6 +120,21 @@ impl KustomizationController {
         Ok(Arc::unwrap_or_clone(objects).into_iter().map(|it| it.value).collect())
     }
 
+    /// Renders an instance from the artifacts of its stage, and neither decrypts nor replaces variables.
+    /// So two results are equal only if all inputs would give equal objects.
+    pub async fn build_without_inputs(&self, instance: &Value) -> Option<Vec<Value>> {
+        let instance = self.with_settings(instance).await.ok()?;
+        let mut instance: Kustomization = serde_json::from_value(instance).ok()?;
+        let source = self.files(&instance).ok().filter(|_| self.may_use_source(&instance))?;
+        let spec = json!({"settings": instance.spec});
+        instance.spec.rest.retain(|field, _| field != "decryption" && field != "postBuild");
+        let options = spec::render_options(&instance, &Cache::default()).ok()?;
+        let options = Options { decryption: Decryption::Keep, ..options };
+        let built = self.build_artifact(&instance, source, options).await.ok()?;
+        // A root may have read other settings from another commit.
+        Some(built.iter().map(|it| it.value.clone()).chain([spec]).collect())
+    }
+
     /// Applies and prunes once. Nothing runs in the copy, so it waits neither for health nor for
     /// dependencies.
     pub async fn apply_once(&self, key: &ObjectKey) -> Option<Obstacle> {

@@ -112,6 +112,7 @@ impl Fleet for FluxFleet {
             stage: InstanceStage {
                 revision: number,
                 sources: version.sources.clone(),
+                unstaged: version.unstaged_sources.clone(),
                 is_undo,
                 keeps_objects: rollout.keeps_objects(number),
                 has_gone_back: status.undone_on.contains(&cluster.name),
@@ -142,7 +143,8 @@ impl Fleet for FluxFleet {
 
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact> {
         let rollouts = self.hub.rollouts.all();
-        let pinned = rollouts.iter().flat_map(|it| it.versions()).flat_map(|it| &it.sources);
+        let versions = rollouts.iter().flat_map(|it| it.versions());
+        let pinned = versions.flat_map(|it| it.sources.iter().chain(&it.unstaged_sources));
         kogge_flux::stages::artifacts_of(source, pinned)
     }
 

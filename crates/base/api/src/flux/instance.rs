@@ -50,6 +50,9 @@ pub struct InstanceStage {
     pub revision: u32,
     /// The artifacts that replace the newest ones of their sources, by [`InstanceStage::id`].
     pub sources: BTreeMap<String, Artifact>,
+    /// Later artifacts, from which the unstaged Secrets and ConfigMaps come.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unstaged: BTreeMap<String, Artifact>,
     /// The rollout was undone, so this revision also reaches a closed cluster.
     #[serde(rename = "undo", skip_serializing_if = "std::ops::Not::not")]
     pub is_undo: bool,

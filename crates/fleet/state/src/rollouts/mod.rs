@@ -41,7 +41,9 @@ impl Rollout {
     fn read(cache: &Cache, key: &ObjectKey, before: Option<&Self>) -> Option<Self> {
         let stored: Object<RolloutSpec, RolloutStatus> = cache.read(key)?;
         let Object { metadata, spec, status, .. } = stored;
-        let before = before.filter(|it| it.metadata.uid == metadata.uid);
+        let before = before.filter(|it| {
+            it.metadata.uid == metadata.uid && it.status.amendments == status.amendments
+        });
         let revisions = numbers(&status).into_iter().filter_map(|number| {
             let known = before.and_then(|it| it.revisions.get(&number).cloned());
             Some((number, known.or_else(|| storage::read(cache, key, number).map(Arc::new))?))
@@ -235,7 +237,8 @@ impl Rollouts {
         };
         let effect = |rollout: &Arc<Rollout>| {
             let RolloutStatus { stages, revision, phase, keeps_objects, .. } = &rollout.status;
-            (rollout.spec.clone(), stages.clone(), *revision, *phase, *keeps_objects)
+            let versions = [*revision, rollout.status.amendments];
+            (rollout.spec.clone(), stages.clone(), versions, *phase, *keeps_objects)
         };
         if before.as_ref().map(effect) == now.as_ref().map(effect) {
             return BTreeSet::new();

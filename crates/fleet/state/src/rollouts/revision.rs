@@ -8,7 +8,7 @@ use std::{
 use kogge_api::flux::Artifact;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::{kustomization_of, release_of};
-use kogge_sync::pod::runs_once;
+use kogge_sync::{marks::is_unstaged, pod::runs_once};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -68,6 +68,15 @@ pub struct Version {
     /// For a parent of instances: the artifacts of its sources.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: BTreeMap<String, Artifact>,
+    /// For a parent: later artifacts, from which its unstaged Secrets and ConfigMaps come.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unstaged_sources: BTreeMap<String, Artifact>,
+    /// The changes of this Secret or ConfigMap go into all stored revisions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unstaged: bool,
+    /// For a parent: the unstaged Secrets and ConfigMaps that it renders.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unstaged_objects: BTreeSet<ObjectKey>,
 }
 
 impl Version {
@@ -80,7 +89,7 @@ impl Version {
             spec.remove("replicas");
         }
         let content = String::from_utf8_lossy(&kogge_sync::canonical::bytes(&object)).into_owned();
-        Self { content, replicas, ..Self::default() }
+        Self { content, replicas, is_unstaged: is_unstaged(&object), ..Self::default() }
     }
 
     pub fn object(&self) -> Value {
@@ -104,6 +113,11 @@ impl Version {
             other.sources.get(id).is_some_and(|it| it.digest != own.digest)
         };
         self.content != other.content || is_replaced || self.sources.iter().any(has_other_files)
+    }
+
+    /// Whether only the artifacts of the sources may differ.
+    pub fn has_content_of(&self, other: &Self) -> bool {
+        self.content == other.content
     }
 
     fn first_uid(&self) -> &str {
@@ -134,6 +148,14 @@ impl Revision {
     #[must_use]
     pub fn with_checks(self, checks: BTreeMap<ObjectKey, Version>) -> Self {
         Self { checks, ..self }
+    }
+
+    /// The same revision with other versions of some of its objects.
+    #[must_use]
+    pub fn amended(&self, versions: BTreeMap<ObjectKey, Version>) -> Self {
+        let mut objects = self.objects.clone();
+        objects.extend(versions);
+        Self::new(objects, self.policies.clone()).with_checks(self.checks.clone())
     }
 
     fn owners_in_namespaces(&self) -> &BTreeSet<OwnerInNamespace> {

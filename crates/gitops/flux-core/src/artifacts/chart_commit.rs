@@ -8,6 +8,20 @@ use serde_json::Value;
 /// The metadata with the [id](InstanceStage::id) of the GitRepository.
 const SOURCE: &str = "kogge.dev/source";
 const REVISION: &str = "kogge.dev/source-revision";
+/// The metadata with the revision of the source at the time when the chart was packaged.
+pub const BUILT_FROM: &str = "kogge.dev/built-from";
+/// The metadata with a digest of the chart that omits the commit in its version.
+pub const FILES: &str = "kogge.dev/files";
+
+/// The digest of the files of a chart that gets a new version with each commit.
+pub fn files(chart: &Artifact) -> Option<&str> {
+    chart.metadata.get(FILES).map(String::as_str)
+}
+
+/// The id of the GitRepository, and its revision that has made this version of a [recorded](record) chart.
+pub fn built_from(chart: &Artifact) -> Option<(&str, &str)> {
+    Some((chart.metadata.get(SOURCE)?, chart.metadata.get(BUILT_FROM)?))
+}
 
 /// Does nothing unless `origin`, the source of the HelmChart, is a GitRepository.
 pub fn record(artifact: &mut Artifact, chart: &Value, origin: &ObjectKey) {

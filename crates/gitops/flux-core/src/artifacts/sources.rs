@@ -76,6 +76,18 @@ impl SourceFiles {
         Ok(Self { artifact, is_pinned: true, ..newest })
     }
 
+    /// The same source at another artifact of a staged rollout.
+    #[must_use]
+    pub fn at(&self, artifact: Artifact) -> Self {
+        Self { artifact, is_pinned: true, ..self.clone() }
+    }
+
+    /// The later files from which a reader gets its unstaged Secrets and ConfigMaps, if its stage has any.
+    pub fn for_unstaged(&self, reader: &ObjectMeta) -> Option<Self> {
+        let mut later = InstanceStage::of_metadata(reader)?.unstaged;
+        later.remove(&InstanceStage::id(&self.key)).map(|artifact| self.at(artifact))
+    }
+
     /// An artifact that a source had before. Without a digest, the files are those of its commit.
     pub fn earlier(key: &ObjectKey, url: &str, artifact: Artifact) -> Self {
         Self {

@@ -32,7 +32,14 @@ pub(super) fn of(cache: &Cache, instance: &Owner) -> Watchlist {
 }
 
 /// The fields of a status that change when a run has changed objects.
-fn results(Owner { status, .. }: &Owner) -> Value {
+fn results(owner: &Owner) -> Value {
+    let status = &owner.status;
+    // A commit that renders the same objects changes no health.
+    if let Some(applied) = status.applied.as_ref().filter(|_| !owner.is_release()) {
+        let attempted = &status.last_attempted_revision;
+        let partly_applied = (*attempted != applied.revision).then_some(attempted);
+        return json!([status.observed_generation, applied.digest, partly_applied]);
+    }
     let latest = status.history.first().cloned().unwrap_or_default();
     json!([
         status.observed_generation,

@@ -279,13 +279,26 @@ fn reported(instance: &Value) -> Option<StageRun> {
 }
 
 /// These instances, and all that they have written. A suspended or held one in a result is left out.
-fn with_results(cache: &Cache, mut found: Vec<Value>) -> Vec<Value> {
+fn with_results(cache: &Cache, found: Vec<Value>) -> Vec<Value> {
+    with_results_that(cache, found, |it| it["spec"]["suspend"] != true && !programs::is_held(it))
+}
+
+/// The instance of a parent on a cluster, and all that it has written.
+pub fn instances_on(cache: &Cache, parent: &ObjectKey, cluster: &str) -> Vec<Value> {
+    with_results_that(cache, Vec::from_iter(cache.value(&key_on(cluster, parent))), |_| true)
+}
+
+fn with_results_that(
+    cache: &Cache,
+    mut found: Vec<Value>,
+    counts: fn(&Value) -> bool,
+) -> Vec<Value> {
     let mut seen = BTreeSet::new();
     let mut next = 0;
     while let Some(instance) = found.get(next) {
         let keys = results(instance).into_iter().filter(|it| seen.insert(it.clone()));
         let children = keys.filter_map(|it| cache.value(&it));
-        found.extend(children.filter(|it| it["spec"]["suspend"] != true && !programs::is_held(it)));
+        found.extend(children.filter(counts));
         next += 1;
     }
     found

@@ -14,7 +14,10 @@ use kogge_owners::{
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{last_run, reads_sources, reported, results, revisions, run_of, with_results};
+use super::{
+    is_handled, last_run, reads_sources, reported, results, revisions, run_of, unpinned_sources,
+    with_results,
+};
 use crate::{
     context::Fleet,
     live::{self, Verdict},
@@ -111,8 +114,7 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
     };
     let ready = object::condition(instance, condition::READY).map(Condition::deserialize);
     let Some(Ok(ready)) = ready else { return waits() };
-    let has_run =
-        is_current && reported(instance) == Some(run_of(&stage, &revisions(cache, instance)));
+    let has_run = is_current && has_run(cache, instance, &stage);
     let live =
         is_owner(&key).then(|| live::of_instance(fleet, cache, &Owner::of(instance.clone())));
     let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
@@ -131,6 +133,14 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
         _ if current.is_some_and(|it| it.health.is_fault()) => Health::Unready(why),
         _ => Health::Waiting(why),
     }
+}
+
+/// A revision moves on only to artifacts that render the same objects, so any run with it counts.
+fn has_run(cache: &Cache, instance: &Value, stage: &InstanceStage) -> bool {
+    if unpinned_sources(cache, instance).is_empty() {
+        return is_handled(instance);
+    }
+    reported(instance) == Some(run_of(stage, &revisions(cache, instance)))
 }
 
 /// Rates an instance whose last run has succeeded, as the gate rates the objects of templates.

@@ -1,13 +1,14 @@
 //! Builds the archive of each HelmChart, at its interval and when its source changes.
 
-use std::{fs, io::Write as _};
+use std::{collections::BTreeMap, fs, io::Write as _};
 
 use kogge_api::{
     Message, condition,
     flux::{Artifact, HelmChartSpec},
+    kind::GIT_REPOSITORY,
     reason,
 };
-use kogge_charts::{Built, Repository, Request, Settings, Source};
+use kogge_charts::{Built, Chart, Repository, Request, Settings, Source};
 use kogge_client::Error;
 use kogge_cosign::{Proof, Signers};
 use kogge_engine::{
@@ -244,7 +245,7 @@ impl Charts {
             return Ok(Selected { version: known, new: None, source_revision });
         };
         let key = &chart.key;
-        let new = describe(&built, &chart.typed.spec);
+        let new = describe(&built, &chart.typed.spec, &source_revision);
         let file =
             self.storage.create(key).and_then(|mut it| it.write_all(&built.archive).map(|()| it));
         self.keep(key, &new.digest, file.map_err(|it| Failure::of_storage(&it))?)?;
@@ -362,7 +363,13 @@ fn needs_registry() -> Failure {
     Failure::new(condition::UNSUPPORTED, message.to_owned())
 }
 
-fn describe(built: &Built, spec: &HelmChartSpec) -> NewArtifact {
+fn files_digest(built: &Built) -> Option<String> {
+    let mut chart = Chart::from_archive(built.archive.as_slice()).ok()?;
+    chart.set_version(built.version.split('+').next()?);
+    Some(digest(&chart.to_archive()))
+}
+
+fn describe(built: &Built, spec: &HelmChartSpec, source_revision: &str) -> NewArtifact {
     let Built { name, version, archive, values_files, .. } = built;
     let (reason, verb) = if built.is_packaged {
         ("ChartPackageSucceeded", "packaged")
@@ -373,7 +380,15 @@ fn describe(built: &Built, spec: &HelmChartSpec) -> NewArtifact {
     if !values_files.is_empty() {
         message.push_str(&format!(" and merged values files [{}]", values_files.join(" ")));
     }
+    let mut metadata = BTreeMap::new();
+    if spec.source_ref.kind == GIT_REPOSITORY.name {
+        metadata.insert(chart_commit::BUILT_FROM.to_owned(), source_revision.to_owned());
+    }
+    if spec.reconcile_strategy == "Revision" && built.is_packaged {
+        metadata.extend(files_digest(built).map(|it| (chart_commit::FILES.to_owned(), it)));
+    }
     NewArtifact {
+        metadata,
         revision: version.clone(),
         digest: digest(archive),
         size: archive.len() as u64,

@@ -56,6 +56,8 @@ pub(super) struct NewArtifact {
     pub chart_name: String,
     pub values_files: Vec<String>,
     pub proof: Option<Proof>,
+    /// Further metadata of the artifact.
+    pub metadata: BTreeMap<String, String>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -107,7 +109,7 @@ fn record_artifact(
 ) {
     if let Some(new) = new {
         let same = status.artifact.take().filter(|it| it.digest == new.digest);
-        let mut metadata = BTreeMap::new();
+        let mut metadata = new.metadata.clone();
         Proof::record(new.proof.as_ref(), &mut metadata);
         status.artifact = Some(Artifact {
             metadata,

@@ -135,7 +135,7 @@ impl Controllers {
         let failover =
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
         listeners.add(&mut start, failover);
-        start.add(RolloutController::new(hub(), policies(), reports()));
+        start.add(RolloutController::new(hub(), policies(), reports()).with_sources(git.clone()));
         listeners.add(&mut start, DnsController::new(hub(), reports()));
         start.add(HistoryController::new(hub(), policies()));
         start.add(RebalancerController::new(hub()));

@@ -1,11 +1,13 @@
 //! Runs staged rollouts: stores a revision for each change, and assigns it to one stage after the
 //! other. `works/staged` renders the assigned revisions.
 //!
-//! Reading order: `snapshot` builds a revision, `gate`, `readings` and `arrival` fill `observed`. [`decide`]
+//! Reading order: `snapshot` builds a revision, and `amend` updates the stored ones. `gate`,
+//! `readings` and `arrival` fill `observed`. [`decide`]
 //! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters, and `restored`
 //! the end of a recovery. This file reads and writes around them. The invariants are in
 //! docs/internals/rollouts.md.
 
+mod amend;
 mod arrival;
 mod checks;
 mod decide;
@@ -22,7 +24,7 @@ mod windows;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, OnceLock},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -39,7 +41,8 @@ use kogge_engine::{
     events::Event,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
+use kogge_flux::Git;
+use kogge_model::{ObjectKey, Resource, locks, well_known::SYSTEM_NAMESPACE};
 use kogge_placement::Cluster;
 use kogge_state::{
     HubState,
@@ -58,6 +61,7 @@ use self::{
     decide::{awaits_cause, decide},
     observed::{Change, Observed, Presence},
 };
+use crate::fleet::flux_context;
 
 /// The time between two health checks of a rollout in progress.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -70,11 +74,36 @@ pub struct RolloutController {
     outdated: Mutex<BTreeSet<ObjectKey>>,
     /// The time of the first decision.
     started: OnceLock<Timestamp>,
+    /// `None` in a controller that only answers the questions of plans.
+    sources: Option<Sources>,
+    comparisons: Mutex<amend::Comparisons>,
+}
+
+/// The means to read the files and the commits of sources.
+struct Sources {
+    flux: Arc<kogge_flux::Context>,
+    git: Git,
 }
 
 impl RolloutController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
-        Self { hub, policies, reports, outdated: Mutex::default(), started: OnceLock::new() }
+        Self {
+            hub,
+            policies,
+            reports,
+            outdated: Mutex::default(),
+            started: OnceLock::new(),
+            sources: None,
+            comparisons: Mutex::default(),
+        }
+    }
+
+    /// For the controller that the hub runs.
+    #[must_use]
+    pub fn with_sources(self, git: Git) -> Self {
+        // The comparisons must not change which objects trigger the real instances.
+        let flux = flux_context(&self.state());
+        Self { sources: Some(Sources { flux, git }), ..self }
     }
 
     fn state(&self) -> HubState {
@@ -146,8 +175,10 @@ impl RolloutController {
     /// Deletes the revisions that the status does not refer to, also those of an interrupted run.
     async fn prune(&self, key: &ObjectKey, rollout: Option<&Rollout>) -> Result<(), Error> {
         let in_use = rollout.map(|it| rollouts::numbers(&it.status)).unwrap_or_default();
-        for it in storage::find(&self.hub.cache, key, |it| !in_use.contains(&it)) {
-            self.hub.delete(&Resource::secrets(), SYSTEM_NAMESPACE, object::name(&it)).await?;
+        locks::lock(&self.comparisons)
+            .retain(|compared, _| compared.rollout != *key || in_use.contains(&compared.revision));
+        for name in storage::unused(&self.hub.cache, key, &in_use) {
+            self.hub.delete(&Resource::secrets(), SYSTEM_NAMESPACE, &name).await?;
         }
         Ok(())
     }
@@ -257,12 +288,24 @@ impl Controller for RolloutController {
         let is_outdated = locks::lock(&self.outdated).remove(key);
         let Some(rollout) = self.hub.rollouts.get(key) else { return Ok(None) };
         let is_outdated = is_outdated || rollout.status.revision == 0;
-        let present = is_outdated.then(|| self.snapshot(&rollout));
+        let compare_again = || drop(locks::lock(&self.outdated).insert(key.clone()));
+        let mut present = is_outdated.then(|| self.snapshot(&rollout));
+        if let Some(now) = &mut present {
+            let amendments = self.amendments(&rollout, now).await;
+            if !amendments.is_empty() {
+                compare_again();
+                return self.amend(&rollout, amendments).await.map(|()| Some(Duration::ZERO));
+            }
+            if amendments.is_early {
+                compare_again();
+                present = None;
+            }
+        }
         let status = decide(&self.observe(&rollout, present.as_ref()));
         if status != rollout.status {
-            self.apply(&rollout, &status, present.as_ref()).await.inspect_err(|_| {
-                locks::lock(&self.outdated).insert(key.clone());
-            })?;
+            self.apply(&rollout, &status, present.as_ref())
+                .await
+                .inspect_err(|_| compare_again())?;
         }
         let awaits_window =
             status.phase != Phase::Stopped && status.stages.iter().any(|it| !it.waiting.is_empty());

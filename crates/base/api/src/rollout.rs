@@ -56,6 +56,9 @@ pub struct RolloutStatus {
     ///
     /// They follow commits that render the same objects, and changes of unstaged Secrets and ConfigMaps.
     pub amendments: u32,
+    /// Secrets, ConfigMaps and hooks that an annotation lets pass the stages.
+    #[schema(each("An object, or the hooks of a release."))]
+    pub unstaged: Vec<String>,
     /// Revision of each stage.
     pub stages: Vec<StageStatus>,
     /// Last stage that has received the newest revision.

@@ -103,7 +103,10 @@ pub struct Event {
 pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
     let typed = Typed::of(observed);
     let mut clusters = clusters(&observed.key.kind, &typed.binding);
-    clusters.retain(|_| typed.companion.is_none());
+    let unapplied = failed(&typed.binding.status.conditions, condition::FULLY_APPLIED);
+    // A dependency has the state of its workloads, unless it waits for a stage.
+    let waits = |cluster: &OnCluster| unapplied.is_some() && cluster.state == State::NotApplied;
+    clusters.retain(|it| typed.companion.is_none() || waits(it));
     let (state, summary) = summary(observed, &typed, &clusters, now);
     let moves = find_condition(&typed.binding.status.conditions, condition::FAILOVER);
     let relays = typed.clusters.iter().filter_map(|it| fleet_cluster::relay(&it.status.conditions));
@@ -121,7 +124,7 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
             .iter()
             .filter_map(|(name, binding)| unbound(name, binding))
             .collect(),
-        wait: failed(&typed.binding.status.conditions, condition::FULLY_APPLIED).and_then(Wait::of),
+        wait: unapplied.and_then(Wait::of),
         waiting_pods: waiting_pods(&observed.key, &observed.decisions),
         wrong: problems(observed, &typed, state),
         events: events(&observed.events),
@@ -171,6 +174,12 @@ fn summary(
     }
     if !observed.may_run {
         return (State::HubOnly, "is the hub's own".to_owned());
+    }
+    if typed.companion.is_some() && !clusters.is_empty() {
+        let waiting = kogge_model::text::count(clusters.len(), "cluster");
+        let text =
+            format!("is placed with the workloads that need it, and waits with them on {waiting}");
+        return (State::NotApplied, text);
     }
     if let Some(companion) = &typed.companion {
         let text = match companion {

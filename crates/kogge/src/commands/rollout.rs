@@ -222,6 +222,9 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
     for change in &status.changes {
         text.push_str(&format!("  {change}\n"));
     }
+    if !status.unstaged.is_empty() {
+        text.push_str(&format!("Not staged:\n  {}\n", status.unstaged.join("\n  ")));
+    }
     let mut rows = vec![["STAGE", "CLUSTERS", "REVISION", "STATE"].map(str::to_owned)];
     rows.extend(status.stages.iter().enumerate().map(|(index, it)| {
         [it.name.clone(), it.clusters.to_string(), it.revision.to_string(), state(status, index)]

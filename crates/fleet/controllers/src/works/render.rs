@@ -125,6 +125,7 @@ impl WorksController {
             arrivals: &|cluster| followers::arrivals(&moving, cluster),
             created_at: &|number| storage::created_at(&self.hub.cache, &rollout.key, number),
             has_copy: &|cluster| has_copy(&stored, cluster),
+            sent_hash: &|cluster, key| self.hub.works.hash(cluster, key),
             is_closed: &|cluster| self.is_closed(&rollout, cluster),
             is_older_than_freeze: &|cluster| {
                 let created = template.map(|it| object::text(it, "/metadata/creationTimestamp"));

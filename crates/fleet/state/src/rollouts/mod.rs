@@ -16,6 +16,7 @@ use kogge_api::{
 use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{
     ObjectKey, locks, object,
+    secrets::is_secret,
     well_known::{HELM_HOOK, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
 use kogge_placement::{Cluster, stages::RolloutSpec};
@@ -172,6 +173,20 @@ impl Rollout {
             Phase::Undone => cause.advice("revert or correct the change"),
             _ => cause,
         }
+    }
+
+    /// The Secrets whose earlier version clusters get when they go from these revisions back to `target`.
+    pub fn secrets_set_back(
+        &self,
+        from: impl Iterator<Item = u32>,
+        target: u32,
+    ) -> BTreeSet<&ObjectKey> {
+        let Some(earlier) = self.revision(target) else { return BTreeSet::new() };
+        let later = from.filter(|it| *it > target).filter_map(|it| self.revision(it));
+        let changed = later.flat_map(|it| &it.objects).filter(|(key, version)| {
+            is_secret(key) && earlier.objects.get(key).is_some_and(|it| it.differs_from(version))
+        });
+        changed.map(|(key, _)| key).collect()
     }
 
     /// The objects of all its revisions. A key may come several times.

@@ -62,6 +62,8 @@ pub struct StagedCopy {
     pub objects: Vec<ObjectKey>,
     /// The reason why the copy differs from the hub's present objects.
     pub waits: Option<Wait>,
+    /// The objects that the cluster lacks in their present version.
+    pub behind: Vec<ObjectKey>,
     /// The spec of the template differs, and not only a label, an override or a dependency.
     pub is_outdated: bool,
     /// The reason why the cluster gets no version at all.

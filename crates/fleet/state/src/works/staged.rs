@@ -60,6 +60,8 @@ pub struct StagingInput<'a> {
     pub created_at: &'a dyn Fn(u32) -> Option<Timestamp>,
     /// Whether a cluster has reported a copy of the template.
     pub has_copy: &'a dyn Fn(&str) -> bool,
+    /// The hash of the work that a cluster has now for an object.
+    pub sent_hash: &'a dyn Fn(&str, &ObjectKey) -> Option<String>,
     /// Whether the times of a cluster or of its stage let no change in now.
     pub is_closed: &'a dyn Fn(&Cluster) -> bool,
     /// Whether the template is older than the freeze of a cluster.
@@ -112,6 +114,9 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             None if rollout.is_for_windows() && input.moves_to(name) => {}
             None => input.withhold(name, revision, rendered),
         }
+        if let Some(cluster) = cluster {
+            input.hold_unstaged(cluster, sent, &mut rendered.wanted);
+        }
         let works = rendered.wanted.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
         let waiting = cluster.filter(|_| is_behind || quota_refusal.is_some());
@@ -121,6 +126,7 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             revision,
             objects: works.iter().map(|it| it.key.clone()).collect(),
             waits: waiting.map(|it| (input.wait)(it, quota_refusal)),
+            behind: newest.iter().filter(|it| lacks(works, it)).map(|it| it.key.clone()).collect(),
             is_outdated,
             hold: rendered.wanted.hold.clone(),
         };
@@ -129,6 +135,10 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
     let evictions = binding.graceful_eviction_tasks.clone();
     rendered.wanted.staging =
         Some(Arc::new(Staging { rollout: rollout.key.clone(), copies, evictions }));
+}
+
+fn lacks(works: &[Arc<Work>], newest: &Work) -> bool {
+    works.iter().all(|it| it.key != newest.key || it.hash != newest.hash)
 }
 
 /// The clusters of a binding, and those that may keep an old copy.
@@ -227,6 +237,23 @@ impl StagingInput<'_> {
         runs_once(self.key)
             && status.undone_on.contains(cluster)
             && both.is_some_and(|(own, newest)| !own.has_same(newest, self.key))
+    }
+
+    /// An unstaged Secret or ConfigMap changes in all revisions, and still has to wait for a closed cluster.
+    fn hold_unstaged(&self, cluster: &Cluster, revision: u32, wanted: &mut DesiredObjects) {
+        let name = &cluster.name;
+        let revision = self.rollout.revision(revision).filter(|_| !self.rollout.is_for_windows());
+        for work in wanted.by_cluster.get_mut(name).into_iter().flatten() {
+            let version = revision.and_then(|it| it.objects.get(&work.key));
+            if version.is_some_and(|it| it.is_unstaged)
+                && (self.sent_hash)(name, &work.key).as_ref() != Some(&work.hash)
+                && (self.has_copy)(name)
+                && (self.is_closed)(cluster)
+            {
+                *work = held(work);
+                wanted.awaits_window = true;
+            }
+        }
     }
 
     /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that

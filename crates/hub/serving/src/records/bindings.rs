@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{NoticeKind, Outcome};
 use kogge_api::{
+    condition::FULLY_APPLIED,
     kind::BINDING,
     work::{
         AggregatedStatusItem, BindingSpec, Dependent, ObjectReference, ResourceBinding,
@@ -13,6 +14,7 @@ use kogge_api::{
 use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object};
 use kogge_state::{interpreters, templates};
+use kogge_sync::gate::Wait;
 use serde_json::{Value, json};
 
 use super::Records;
@@ -67,6 +69,8 @@ impl Records {
                 clusters.insert(cluster.clone());
             }
         }
+        let waits = self.waits_of(key, by_template.keys());
+        clusters.extend(waits.keys().cloned());
         let left = self
             .reports
             .notices_about(key)
@@ -113,10 +117,13 @@ impl Records {
             preserve_resources_on_deletion: Some(preserves),
             ..BindingSpec::default()
         };
-        let items: Vec<_> = clusters.iter().map(|it| self.item(it, key)).collect();
+        let items: Vec<_> = clusters.iter().map(|it| self.item(it, key, waits.get(it))).collect();
         let mut object = json!({"apiVersion": BINDING.api_version(), "kind": bindings::key_for(key).kind,
             "metadata": {"creationTimestamp": stored["metadata"]["creationTimestamp"]},
             "spec": spec, "status": {"aggregatedStatus": items}});
+        if let Some(wait) = waits.values().next() {
+            object["status"]["conditions"] = json!([wait.condition(FULLY_APPLIED, false)]);
+        }
         if !key.namespace.is_empty() {
             object["metadata"]["namespace"] = key.namespace.as_str().into();
         }
@@ -128,7 +135,28 @@ impl Records {
         (!clusters.is_empty()).then(|| (object, conflicts.into_iter().flatten().collect()))
     }
 
-    fn item(&self, cluster: &str, key: &ObjectKey) -> AggregatedStatusItem {
+    /// By cluster: the reason why the revision of a dependent lacks the present version of its dependency.
+    fn waits_of<'a>(
+        &self,
+        key: &ObjectKey,
+        dependents: impl Iterator<Item = &'a ObjectKey>,
+    ) -> BTreeMap<String, Wait> {
+        let mut waits = BTreeMap::new();
+        for staging in dependents.filter_map(|it| self.works.staging(it)) {
+            let behind = staging.copies.iter().filter(|(_, copy)| copy.behind.contains(key));
+            waits.extend(
+                behind.filter_map(|(name, copy)| Some((name.clone(), copy.waits.clone()?))),
+            );
+        }
+        waits
+    }
+
+    fn item(&self, cluster: &str, key: &ObjectKey, wait: Option<&Wait>) -> AggregatedStatusItem {
+        if let Some(wait) = wait {
+            let cluster_name = cluster.to_owned();
+            let applied_message = wait.message().text;
+            return AggregatedStatusItem { cluster_name, applied_message, ..Default::default() };
+        }
         let report = self.reports.object_on(key, cluster).unwrap_or_default();
         let is_newest = self.works.hash(cluster, key) == Some(report.hash);
         AggregatedStatusItem {

@@ -72,6 +72,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
             set_condition(&mut status.conditions, condition(condition::STALLED, true), seen.now);
         }
     }
+    status.unstaged.clone_from(&seen.unstaged);
     status.observed_generation = metadata.generation;
     status
 }

@@ -163,6 +163,7 @@ impl RolloutController {
             clusters: clusters.iter().map(names).collect(),
             gates,
             checks: self.read_checks(rollout, current, &rated),
+            unstaged: self.unstaged(present.or(rollout.revision(rollout.status.revision))),
             unreached: self.unreached(rollout),
             watched_since: *self.started.get_or_init(self.hub.now),
             closed: self.closed(rollout, present, &clusters),

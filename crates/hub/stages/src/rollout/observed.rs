@@ -13,7 +13,7 @@ use kogge_state::{
 
 use super::gate::Gate;
 
-const MAX_LISTED_CHANGES: usize = 20;
+pub(super) const MAX_LISTED_CHANGES: usize = 20;
 
 pub(super) struct Observed<'a> {
     pub rollout: &'a Rollout,
@@ -31,6 +31,8 @@ pub(super) struct Observed<'a> {
     pub can_restore_stable: bool,
     /// The checks that the current stage asks for, on its clusters that have the newest revision.
     pub checks: Vec<ObservedCheck>,
+    /// The lines of `status.unstaged`.
+    pub unstaged: Vec<String>,
     /// The clusters that an undo has not reached.
     pub unreached: BTreeMap<String, Gate>,
     /// The time since which this hub runs rollouts.

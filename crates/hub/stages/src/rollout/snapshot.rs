@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_engine::cache::Object;
 use kogge_flux::stages;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, text::first_lines, well_known::UNSTAGED_HOOKS};
 use kogge_placement::overrides::OverridePolicy;
 use kogge_state::{
     interpreters, overrides, policies,
@@ -18,7 +18,10 @@ use kogge_state::{
 use kogge_sync::pod::runs_once;
 use serde_json::{Value, json};
 
-use super::{RolloutController, observed::Presence};
+use super::{
+    RolloutController,
+    observed::{MAX_LISTED_CHANGES, Presence},
+};
 
 impl RolloutController {
     pub(super) fn snapshot(&self, rollout: &Rollout) -> Revision {
@@ -73,6 +76,21 @@ impl RolloutController {
             Some((key, Version::of(written)))
         });
         Revision::new(objects, policies.collect()).with_checks(checks.collect())
+    }
+
+    /// Names the parts of a revision that wait for no stage.
+    pub(super) fn unstaged(&self, revision: Option<&Revision>) -> Vec<String> {
+        let Some(revision) = revision else { return Vec::new() };
+        let own = revision.objects.iter().filter(|(_, it)| it.is_unstaged).map(|(key, _)| key);
+        let rendered = revision.objects.values().flat_map(|it| &it.unstaged_objects);
+        let objects: BTreeSet<&ObjectKey> = own.chain(rendered).collect();
+        let accepts_hooks = |owner: &&ObjectKey| {
+            let stored = self.hub.cache.get(owner).filter(|it| it.mentions(UNSTAGED_HOOKS));
+            stored.is_some_and(|it| object::annotation(&it.value(), UNSTAGED_HOOKS) == Some("true"))
+        };
+        let releases: BTreeSet<&ObjectKey> = revision.owners().filter(accepts_hooks).collect();
+        let hooks = releases.into_iter().map(|release| format!("the hooks of {release}"));
+        first_lines(hooks.chain(objects.into_iter().map(ToString::to_string)), MAX_LISTED_CHANGES)
     }
 
     pub(super) fn presence(&self, key: &ObjectKey) -> Presence {

@@ -66,6 +66,7 @@ impl Run {
             gates: ratings.iter().map(|it| Gate::new(*it, "why")).collect(),
             can_restore_stable: true,
             checks: Vec::new(),
+            unstaged: Vec::new(),
             unreached: BTreeMap::new(),
             watched_since: Timestamp::UNIX_EPOCH,
             now: self.now,

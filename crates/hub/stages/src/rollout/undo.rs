@@ -57,13 +57,13 @@ pub(super) fn after_failure(
     status.progress = progress.filter(|_| is_last);
     status.keeps_objects = true;
     begin(seen, status, clusters);
-    (
-        Phase::Undone,
-        format!(
-            "{failure}; so it was undone, and all stages get revision {}",
-            status.stable_revision
-        ),
-    )
+    let stable = status.stable_revision;
+    let mut message = format!("{failure}; so it was undone, and all stages get revision {stable}");
+    let secrets = seen.rollout.secrets_set_back(seen.rollout.status.running(), stable);
+    if !secrets.is_empty() {
+        message.push_str(&format!("; this sets back {}", list(secrets, MOST_NAMED)));
+    }
+    (Phase::Undone, message)
 }
 
 /// The number of stages up to the one in `status.progress`, or of all stages without that record.

@@ -1,6 +1,6 @@
 //! `StagedRollout`: changes of a group of templates reach the clusters stage by stage.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_model::ObjectKey;
@@ -52,6 +52,8 @@ pub struct RolloutStatus {
     /// Changes of the newest revision.
     #[schema(each("An object and its change."))]
     pub changes: Vec<String>,
+    /// Commits of the stored revisions. Of each revision, the commit that has started it comes first.
+    pub commits: Vec<RevisionCommit>,
     /// Number of times that stored revisions have changed without a rollout.
     ///
     /// They follow commits that render the same objects, and changes of unstaged Secrets and ConfigMaps.
@@ -73,6 +75,27 @@ pub struct RolloutStatus {
     #[schema(each("Name of a cluster."))]
     pub undone_on: Vec<String>,
     pub conditions: Vec<Condition>,
+}
+
+/// A commit that a revision has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(default)]
+pub struct RevisionCommit {
+    /// Number of the revision.
+    pub revision: u32,
+    /// Namespace and name of the GitRepository.
+    pub source: String,
+    /// Hash of the commit.
+    pub id: String,
+    /// First line of its message, if the hub has it.
+    pub title: String,
+}
+
+impl std::fmt::Display for RevisionCommit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let id = self.id.get(..7).unwrap_or(&self.id);
+        f.write_str(format!("{id} {}", self.title).trim_end())
+    }
 }
 
 /// An undo on its way.
@@ -165,6 +188,15 @@ pub struct StageStatus {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(each("A revision."))]
     pub waiting: BTreeMap<String, u32>,
+}
+
+impl StageStatus {
+    /// The revisions that its clusters have, the newest first. A waiting cluster lacks the stage's own.
+    pub fn running(&self) -> Vec<u32> {
+        let has_own = self.waiting.len() < self.clusters || self.waiting.is_empty();
+        let all = self.waiting.values().copied().chain(has_own.then_some(self.revision));
+        BTreeSet::from_iter(all).into_iter().rev().collect()
+    }
 }
 
 /// The state of the last stage that has received the newest revision.
@@ -270,6 +302,11 @@ impl RolloutStatus {
     pub fn revision_on(&self, stage: &str, cluster: &str) -> u32 {
         let found = self.stages.iter().find(|it| it.name == stage);
         found.and_then(|it| it.waiting.get(cluster).copied()).unwrap_or(self.revision_of(stage))
+    }
+
+    /// The commit by which people know a revision.
+    pub fn commit_of(&self, revision: u32) -> Option<&RevisionCommit> {
+        self.commits.iter().find(|it| it.revision == revision)
     }
 
     /// The revisions that clusters run. A number may come several times.

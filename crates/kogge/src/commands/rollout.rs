@@ -219,17 +219,16 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
     if let Some(undo) = find_condition(&status.conditions, ROLLED_BACK) {
         text.push_str(&format!("{}\n", undo.message));
     }
+    if let Some(commit) = status.commit_of(status.revision) {
+        text.push_str(&format!("revision {} is commit {commit}\n", status.revision));
+    }
     for change in &status.changes {
         text.push_str(&format!("  {change}\n"));
     }
     if !status.unstaged.is_empty() {
         text.push_str(&format!("Not staged:\n  {}\n", status.unstaged.join("\n  ")));
     }
-    let mut rows = vec![["STAGE", "CLUSTERS", "REVISION", "STATE"].map(str::to_owned)];
-    rows.extend(status.stages.iter().enumerate().map(|(index, it)| {
-        [it.name.clone(), it.clusters.to_string(), it.revision.to_string(), state(status, index)]
-    }));
-    text.push_str(&format!("\n{}", Table::NARROW.format(&rows)));
+    text.push_str(&format!("\n{}", stages(status)));
     if !status.checks.is_empty() {
         let mut rows = vec![["CHECK", "CLUSTER", "REVISION", "RESULT"].map(str::to_owned)];
         rows.extend(status.checks.iter().map(|check| {
@@ -256,6 +255,27 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
         run =
             command!("kogge rollout {} {} --revision {}", command, arguments, revision.to_string())
     )
+}
+
+/// The table of the stages. A stage whose clusters differ has a row for each of their revisions.
+fn stages(status: &RolloutStatus) -> String {
+    let last = if status.commits.is_empty() { "" } else { "COMMIT" };
+    let mut rows = vec![["STAGE", "CLUSTERS", "REVISION", "STATE", last].map(str::to_owned)];
+    for (index, stage) in status.stages.iter().enumerate() {
+        for revision in stage.running() {
+            let waiting = stage.waiting.values().filter(|it| **it == revision).count();
+            let others = stage.clusters.saturating_sub(stage.waiting.len());
+            let clusters = waiting + if revision == stage.revision { others } else { 0 };
+            rows.push([
+                stage.name.clone(),
+                clusters.to_string(),
+                revision.to_string(),
+                state(status, index),
+                status.commit_of(revision).map(ToString::to_string).unwrap_or_default(),
+            ]);
+        }
+    }
+    Table::NARROW.format(&rows)
 }
 
 fn state(status: &RolloutStatus, stage: usize) -> String {

@@ -4,6 +4,7 @@
 //! an annotation, and passes them on to the instances in its result. Its `status.stage` names
 //! the revision and the artifacts of its last run, since neither changes its generation.
 
+pub mod commits;
 mod rating;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -10,6 +10,7 @@
 mod amend;
 mod arrival;
 mod checks;
+mod commits;
 mod decide;
 mod gate;
 mod health;
@@ -55,6 +56,7 @@ use kogge_state::{
 };
 use kogge_sync::pod::runs_once;
 use serde_json::json;
+use tokio::time::Instant;
 
 pub use self::restored::Comparison;
 use self::{
@@ -77,6 +79,8 @@ pub struct RolloutController {
     /// `None` in a controller that only answers the questions of plans.
     sources: Option<Sources>,
     comparisons: Mutex<amend::Comparisons>,
+    /// The rollouts whose next revision waits for the rest of a commit.
+    waiting_since: Mutex<BTreeMap<ObjectKey, Instant>>,
 }
 
 /// The means to read the files and the commits of sources.
@@ -95,6 +99,7 @@ impl RolloutController {
             started: OnceLock::new(),
             sources: None,
             comparisons: Mutex::default(),
+            waiting_since: Mutex::default(),
         }
     }
 
@@ -292,6 +297,10 @@ impl Controller for RolloutController {
         let compare_again = || drop(locks::lock(&self.outdated).insert(key.clone()));
         let mut present = is_outdated.then(|| self.snapshot(&rollout));
         if let Some(now) = &mut present {
+            if rollout.status.revision != 0 && self.awaits_owner(&rollout, now) {
+                compare_again();
+                return Ok(Some(Self::DEBOUNCE));
+            }
             let amendments = self.amendments(&rollout, now).await;
             if !amendments.is_empty() {
                 compare_again();
@@ -302,7 +311,8 @@ impl Controller for RolloutController {
                 present = None;
             }
         }
-        let status = decide(&self.observe(&rollout, present.as_ref()));
+        let mut status = decide(&self.observe(&rollout, present.as_ref()));
+        self.name_revision(&rollout, present.as_ref(), &mut status).await;
         if status != rollout.status {
             self.apply(&rollout, &status, present.as_ref())
                 .await

@@ -6,6 +6,7 @@
 
 pub mod commits;
 mod rating;
+pub mod stuck_pods;
 
 use std::collections::{BTreeMap, BTreeSet};
 

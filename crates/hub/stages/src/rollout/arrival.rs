@@ -1,14 +1,22 @@
 //! Finds the clusters that an undo has not reached. Unlike a stage's gate it skips nothing, since a dead
 //! cluster or a suspended object still has the bad revision.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kogge_api::{flux::InstanceStage, rollout::Phase};
-use kogge_flux::stages::{self, Health};
+use kogge_flux::stages::{self, Health, stuck_pods};
 use kogge_model::ObjectKey;
+use kogge_owners::lineage::inventory;
 use kogge_placement::Cluster;
-use kogge_state::{rollouts::Rollout, works::staged::outlasts_undo};
+use kogge_state::{
+    rollouts::{Rollout, revision::Revision},
+    works::staged::outlasts_undo,
+};
 use kogge_sync::pod::runs_once;
+use tokio::time::timeout;
 
 use super::{
     RolloutController,
@@ -17,12 +25,49 @@ use super::{
 };
 use crate::fleet::FluxFleet;
 
+/// The time for the requests about one StatefulSet.
+const CLUSTER_TIME: Duration = Duration::from_secs(3);
+
 impl RolloutController {
     /// Each cluster that the undo has not reached, with the reason. One that has left the fleet is no longer listed.
     pub(super) fn unreached(&self, rollout: &Rollout) -> BTreeMap<String, Gate> {
         let names = rollout.status.undo.iter().flat_map(|it| &it.clusters);
         let clusters = names.filter_map(|it| self.policies.cluster(it));
         clusters.filter_map(|it| Some((it.name.clone(), self.obstacle(rollout, &it)?))).collect()
+    }
+
+    /// Deletes the pods that keep the StatefulSets of these clusters from going back, or else names them.
+    pub(super) async fn delete_stuck_pods(
+        &self,
+        rollout: &Rollout,
+        unreached: &mut BTreeMap<String, Gate>,
+    ) {
+        let undone = rollout.status.undo.as_ref().and_then(|it| rollout.revision(it.revision));
+        let Some((sources, revision)) = self.sources.as_ref().zip(undone) else { return };
+        for (cluster, gate) in unreached {
+            if matches!(gate.rating, Rating::Skipped | Rating::Silent) {
+                continue;
+            }
+            for set in self.stateful_sets(revision, cluster) {
+                let deleted =
+                    timeout(CLUSTER_TIME, stuck_pods::delete(&sources.flux, cluster, &set));
+                // The next check tries again, and the gate has the cause of the wait meanwhile.
+                for why in deleted.await.ok().and_then(Result::ok).unwrap_or_default() {
+                    gate.reason.push_str(&format!("; {why}"));
+                }
+            }
+        }
+    }
+
+    fn stateful_sets(&self, revision: &Revision, cluster: &str) -> BTreeSet<ObjectKey> {
+        let is_set = |key: &ObjectKey| key.group == "apps" && key.kind == "StatefulSet";
+        let templates = revision.objects.keys().filter(|it| is_set(it));
+        let placed = templates.filter(|it| self.hub.works.get(cluster, it).is_some()).cloned();
+        let instances = self.parents_in(revision).into_iter().flat_map(|parent| {
+            stages::instances_on(&self.hub.cache, &ObjectKey::of(&parent), cluster)
+        });
+        let applied = instances.flat_map(|it| inventory(&it).filter(is_set).collect::<Vec<_>>());
+        placed.chain(applied).collect()
     }
 
     fn obstacle(&self, rollout: &Rollout, cluster: &Cluster) -> Option<Gate> {

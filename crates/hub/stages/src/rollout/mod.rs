@@ -311,7 +311,9 @@ impl Controller for RolloutController {
                 present = None;
             }
         }
-        let mut status = decide(&self.observe(&rollout, present.as_ref()));
+        let mut seen = self.observe(&rollout, present.as_ref());
+        self.delete_stuck_pods(&rollout, &mut seen.unreached).await;
+        let mut status = decide(&seen);
         self.name_revision(&rollout, present.as_ref(), &mut status).await;
         if status != rollout.status {
             self.apply(&rollout, &status, present.as_ref())

@@ -61,6 +61,8 @@ pub const REMOVAL_HELD: &str = "RemovalHeld";
 pub const BOOTSTRAP: &str = "Bootstrap";
 /// The cluster has the sources and the controllers of Flux that the applied objects need.
 pub const PREREQUISITES: &str = "Prerequisites";
+/// If this is false, the next upgrade of a HelmRelease waits, since its hooks would overtake a stage.
+pub const HOOKS_STAGED: &str = "HooksStaged";
 /// If one of these is false, a part of Git has no effect, although its owner may be ready.
 pub const CAVEATS: [&str; 3] = [BOOTSTRAP, FULLY_APPLIED, PREREQUISITES];
 

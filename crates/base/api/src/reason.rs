@@ -115,6 +115,8 @@ pub const INSTANCE_NOT_WRITTEN: &str = "InstanceNotWritten";
 pub const WAITING_FOR_WINDOW: &str = "WaitingForWindow";
 /// A staged rollout has not given the cluster its newest revision.
 pub const WAITING_FOR_STAGE: &str = "WaitingForStage";
+/// A hook of a HelmRelease without instances would run on a cluster before its stage.
+pub const HOOKS_NOT_STAGED: &str = "HooksNotStaged";
 /// The data of a namespace is being restored.
 pub const WAITING_FOR_RESTORE: &str = "WaitingForRestore";
 pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";

@@ -195,7 +195,7 @@ impl StageStatus {
     pub fn running(&self) -> Vec<u32> {
         let has_own = self.waiting.len() < self.clusters || self.waiting.is_empty();
         let all = self.waiting.values().copied().chain(has_own.then_some(self.revision));
-        BTreeSet::from_iter(all).into_iter().rev().collect()
+        all.collect::<BTreeSet<_>>().into_iter().rev().collect()
     }
 }
 
@@ -213,6 +213,9 @@ pub struct Progress {
     pub relapses: u32,
     /// Time since which the stage has no reports. Only set with onFailure Undo.
     pub silent_since: Option<Timestamp>,
+    /// Whether Helm still runs for an earlier revision. The timeout begins afterwards.
+    #[serde(rename = "busy")]
+    pub is_busy: bool,
 }
 
 /// A user's request. It is an annotation with the revision in its value, so it never applies to a

@@ -49,6 +49,28 @@ pub struct StagedObjects {
     pub checks: Vec<ObjectKey>,
 }
 
+/// A cluster that gets a change only after another stage, or after an approval.
+pub struct LaterStage {
+    pub cluster: String,
+    pub stage: String,
+    pub rollout: ObjectKey,
+}
+
+/// The state of a template's present version on its clusters.
+#[derive(Default)]
+pub struct Delivery {
+    /// The gate's answer for a cluster that lacks this version.
+    pub wait: Option<Wait>,
+    /// The reason why the version is not healthy on a cluster that the gate does not hold.
+    pub unready: Option<String>,
+    /// The version is healthy on its first stage, as far as the gate has let it in. Other clusters wait.
+    pub is_left_to_gate: bool,
+    /// Its pods have a fault, or its rollout has ended without it.
+    pub is_failing: bool,
+    /// A rollout has taken this version back.
+    pub is_undone: bool,
+}
+
 /// The versions of parents and of their sources that a plan renders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Versions {
@@ -81,6 +103,11 @@ pub trait Fleet: Send + Sync {
     fn is_in_stages(&self, key: &ObjectKey) -> bool;
 
     fn staged_objects(&self) -> Vec<StagedObjects>;
+
+    /// The clusters that would not get a change of these templates at once.
+    fn later_stages(&self, templates: &[Value]) -> Vec<LaterStage>;
+
+    fn delivery(&self, template: &Value) -> Delivery;
 
     /// The artifacts of a source that staged rollouts run, or need for an undo.
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact>;

@@ -169,7 +169,7 @@ impl KustomizationController {
         skip_waits(&mut it);
         self.record_placeholders(&it, &[]);
         let to = Destination::open(&self.hub, (&it).into()).await.for_request("plan");
-        let attempt = self.attempt(key, to, &it, &object).await;
+        let attempt = Box::pin(self.attempt(key, to, &it, &object)).await;
         match attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))? {
             Obstacle::Fails(why) if self.has_placeholders(&it) => Some(Obstacle::Waits(format!(
                 "not planned, possibly since placeholders stand for its secrets: {why}"

@@ -12,16 +12,17 @@ use kogge_flux_removal::request;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
     Action, Carried, Finished, Obstacle, Plan, Storage, Stored, crds,
-    helm::{self, Job, Judge, Program, Readiness},
+    helm::{self, Activity, Job, Judge, Program, Readiness},
     next_check, origin_labels,
 };
-use kogge_sync::health::State;
+use kogge_sync::{gate::Change, health::State};
 use serde_json::Value;
 
 use super::{
     ReleaseController, Stop, Subject,
     chart::Origin,
-    children,
+    children, delivery,
+    holds::Renders,
     inputs::Inputs,
     keeper::Keeper,
     objects,
@@ -130,6 +131,7 @@ impl ReleaseController {
         let mut release = subject.it.clone();
         // Helm would wait for the end of the objects that stay.
         release.spec.uninstall.disable_wait |= keeps_objects || subject.is_approved();
+        let activity = Activity::default();
         let job = Job {
             release,
             is_shared: keeper.is_shared(),
@@ -143,11 +145,13 @@ impl ReleaseController {
             chart: Vec::new(),
             was_applied_on_server: self.was_applied_on_server(subject, done.action, storage).await,
             is_remote: subject.to.is_remote(),
+            is_undo: done.action == Action::Upgrade && subject.to.version == Change::Undo,
             is_recovering: self.hub.recovery.is_active(),
             access: self.hub.tenants.access(&subject.key.namespace),
             client: admitted.client().for_request(Some(&request)),
-            judge: judge(subject.to.clone(), health),
-            guard: self.renders.guard(subject, admitted, &done.wanted, storage.latest.as_ref()),
+            judge: judge(subject, self.renders.clone(), health),
+            activity: activity.clone(),
+            guard: self.renders.guard(subject, admitted, &done, storage.latest.as_ref()),
         };
         let to = subject.to.clone();
         let ask = Ask {
@@ -159,7 +163,7 @@ impl ReleaseController {
         let claim = subject.claim.clone();
         let change = change_of(subject, Some(done.action));
         let renders = self.renders.clone();
-        self.runs.start(ask, &subject.it, done, move |rendering| async move {
+        self.runs.start(ask, &subject.it, done, activity, move |rendering| async move {
             let run = async {
                 // The run may have waited long for its slot.
                 if let Err(wait) = to.still_admits(change) {
@@ -203,9 +207,16 @@ impl ReleaseController {
     }
 }
 
-/// Applies `healthCheckExprs` to an object and its copies on the clusters.
-fn judge(to: Destination, rules: HealthRules) -> Judge {
+/// Ends the wait for an object that only the gate holds. Otherwise applies `healthCheckExprs` to the
+/// object and its copies on the clusters.
+fn judge(subject: &Subject, renders: Renders, rules: HealthRules) -> Judge {
+    let to = subject.to.clone();
+    let release = subject.key.clone();
     Arc::new(move |live: &Value| {
+        if delivery::is_left_to_gate(&to, &release, live) {
+            renders.leave_to_gate(&release);
+            return Some(Readiness::LeftToGate);
+        }
         let key = Some(ObjectKey::of(live)).filter(|it| rules.covers(it))?;
         // The cache may be behind the watch.
         let copies = Observed::of(&to, &key).map(|it| it.copies).unwrap_or_default();

@@ -11,6 +11,7 @@ use kogge_charts::Chart;
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_flux_core::{
     artifacts::{
+        chart_commit,
         git::Git,
         sources::{SourceFiles, is_verified, pinned},
     },
@@ -44,6 +45,14 @@ impl Origin {
         match self {
             Self::HelmChart(_, _, artifact) => &artifact.revision,
             Self::Artifact(_, files, _) => &files.artifact.revision,
+        }
+    }
+
+    /// The digest of the files of a chart that gets a new version with each commit.
+    pub fn files(&self) -> Option<&str> {
+        match self {
+            Self::HelmChart(_, _, artifact) => chart_commit::files(artifact),
+            Self::Artifact(..) => None,
         }
     }
 

@@ -7,7 +7,10 @@ use kogge_flux_removal as removal;
 use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_release::{Action, Carried, Obstacle, Storage};
 
-use super::{ReleaseController, Stop, Subject, children, leftovers, succession, windows};
+use super::{
+    ReleaseController, Stop, Subject, children, leftovers, staged_hooks::hold_uninstall,
+    succession, windows,
+};
 
 impl ReleaseController {
     pub(super) async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
@@ -17,6 +20,8 @@ impl ReleaseController {
             let uninstalls = plan.action.is_some() || plan.wait.is_some();
             if uninstalls {
                 windows::admit(subject, Some(Action::Uninstall))?;
+                let held = storage.latest.as_ref().and_then(|it| hold_uninstall(subject, it));
+                held.map_or(Ok(()), Err)?;
             }
             succession::await_successor(subject, uninstalls)?;
             if uninstalls {

@@ -20,7 +20,7 @@ use kogge_flux_removal as removal;
 use kogge_flux_sources::on_cluster;
 use kogge_model::{ObjectKey, locks, well_known::APPROVE_DELETIONS};
 use kogge_owners::owner::is_owner;
-use kogge_release::{Action, Carried, Obstacle, Stored, Wanted, helm::Guard};
+use kogge_release::{Action, Carried, Finished, Obstacle, Stored, Wanted, helm::Guard};
 use kogge_sync::{
     gate::{Deletion, Request, approval},
     marks::is_protected,
@@ -29,7 +29,11 @@ use kogge_sync::{
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::{Subject, children, keeper, rivals, windows};
+use super::{
+    Subject, children, keeper, rivals,
+    staged_hooks::{self, HookRun},
+    windows,
+};
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
 #[derive(Clone, Default)]
@@ -41,6 +45,11 @@ struct Found {
     held: Option<(Wanted, Vec<ObjectKey>)>,
     /// The inputs of a render that would install Flux, and the object that does it.
     installer: Option<(Wanted, ObjectKey)>,
+    hooks: Option<HeldHooks>,
+    /// Helm has not waited for an object, since only the gate kept it off some clusters.
+    is_left_to_gate: bool,
+    /// At the last look, a hook of the run was waiting for a closed cluster.
+    hook_waits: bool,
     /// A namespace of the last render whose data was being restored.
     paused: Option<String>,
     /// The last run was queued, and the gate has closed before its start.
@@ -55,18 +64,28 @@ struct Found {
     digests: BTreeSet<String>,
 }
 
+/// A render whose hooks would overtake a stage.
+#[derive(Clone)]
+struct HeldHooks {
+    wanted: Wanted,
+    /// The spec can turn hooks off.
+    generation: i64,
+    run: HookRun,
+}
+
 impl Renders {
     /// The guard runs on a thread that may block.
     pub fn guard(
         &self,
         subject: &Subject,
         admitted: Admitted,
-        wanted: &Wanted,
+        Finished { action, wanted, .. }: &Finished,
         before: Option<&Stored>,
     ) -> Guard {
         let this = self.clone();
         let subject = subject.clone();
         let wanted = wanted.clone();
+        let action = *action;
         let may_install_flux = may_install_flux(&subject, before);
         let before = before.map(removable).unwrap_or_default();
         let runtime = Handle::current();
@@ -86,6 +105,14 @@ impl Renders {
                 locks::lock(&this.0).entry(key.clone()).or_default().paused = Some(namespace);
                 this.stop(key);
                 return Err(message);
+            }
+            let run = HookRun::of(release, action, &rendered, hooks);
+            if let Some(obstacle) = staged_hooks::hold(&subject, &run) {
+                let generation = release.metadata.generation;
+                let held = HeldHooks { wanted: wanted.clone(), generation, run };
+                locks::lock(&this.0).entry(key.clone()).or_default().hooks = Some(held);
+                this.stop(key);
+                return Err(obstacle.message.text);
             }
             let kept: BTreeSet<_> = keys(&rendered, release.target_namespace()).collect();
             let deleted: Vec<_> = before.difference(&kept).cloned().collect();
@@ -157,6 +184,14 @@ impl Renders {
         (!may_install_flux(subject, stored)).then_some(obstacle)
     }
 
+    /// The hold of an install or an upgrade whose hooks would overtake a stage.
+    pub fn early_hooks(&self, subject: &Subject, wanted: &Wanted) -> Option<Obstacle> {
+        let found = locks::lock(&self.0).get(&subject.key)?.hooks.clone();
+        let generation = subject.it.metadata.generation;
+        let held = found.filter(|it| it.wanted == *wanted && it.generation == generation)?;
+        staged_hooks::hold(subject, &held.run)
+    }
+
     /// The reason why an action on the revision `stored` has to wait.
     pub async fn hold(
         &self,
@@ -167,7 +202,8 @@ impl Renders {
     ) -> Option<Obstacle> {
         match action {
             Action::Uninstall | Action::UninstallFailed => {
-                hold(subject, &Vec::from_iter(removable(stored)), None)
+                let for_hooks = staged_hooks::hold_uninstall(subject, stored);
+                for_hooks.or_else(|| hold(subject, &Vec::from_iter(removable(stored)), None))
             }
             Action::Upgrade => {
                 let held = locks::lock(&self.0).get(&subject.key)?.held.clone();
@@ -186,6 +222,22 @@ impl Renders {
     /// Whether the last run has ended because it is held.
     pub fn has_held(&self, key: &ObjectKey) -> bool {
         locks::lock(&self.0).get(key).is_some_and(|it| it.held.is_some() || it.is_stopped)
+    }
+
+    pub fn leave_to_gate(&self, key: &ObjectKey) {
+        locks::lock(&self.0).entry(key.clone()).or_default().is_left_to_gate = true;
+    }
+
+    pub fn is_left_to_gate(&self, key: &ObjectKey) -> bool {
+        locks::lock(&self.0).get(key).is_some_and(|it| it.is_left_to_gate)
+    }
+
+    pub fn set_hook_waits(&self, key: &ObjectKey, waits: bool) {
+        locks::lock(&self.0).entry(key.clone()).or_default().hook_waits = waits;
+    }
+
+    pub fn hook_waits(&self, key: &ObjectKey) -> bool {
+        locks::lock(&self.0).get(key).is_some_and(|it| it.hook_waits)
     }
 
     /// Call this at the start of each run.

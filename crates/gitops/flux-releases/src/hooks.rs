@@ -9,9 +9,9 @@ use kogge_api::{Condition, Message, policy::Placement};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::audit::fits_any;
-use kogge_release::{Action, InstallHook, Stored, Target};
+use kogge_release::{Action, Stored, Target, hooks::runs_at};
 use kogge_sync::inventory::Id;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{API_VERSION, KIND, ReleaseController, Subject};
 
@@ -70,7 +70,7 @@ impl ReleaseController {
             self.annotate(subject, &ran).await?;
         }
         let running = self.clusters_of(subject, stored).await;
-        let placements = self.placements(stored);
+        let placements = self.placements(subject, stored);
         // A hook that is placed on other clusters, or runs once in the fleet, is not missed.
         let is_missed = |cluster: &&kogge_placement::Cluster| {
             let needs = |placement: &Option<Placement>| {
@@ -91,7 +91,7 @@ impl ReleaseController {
     /// The clusters of the release's objects, and those on which a policy runs all hooks.
     async fn prepared_clusters(&self, subject: &Subject, stored: &Stored) -> Names {
         let mut names = self.clusters_of(subject, stored).await;
-        let placements = self.placements(stored);
+        let placements = self.placements(subject, stored);
         for cluster in self.hub.fleet.clusters().iter().filter(|it| it.ready) {
             let uses = |placement: &Placement| {
                 let uses_all = placement.spread_constraints.is_empty()
@@ -117,15 +117,9 @@ impl ReleaseController {
     }
 
     /// The placement of each install hook. `None` for one that no policy selects.
-    fn placements(&self, stored: &Stored) -> Vec<Option<Placement>> {
-        let placement = |hook: &InstallHook| {
-            let mut hook = hook.object.clone();
-            if object::namespace(&hook).is_empty() {
-                hook["metadata"]["namespace"] = stored.namespace.as_str().into();
-            }
-            self.hub.fleet.placement(&hook)
-        };
-        stored.install_hooks.iter().map(placement).collect()
+    fn placements(&self, subject: &Subject, stored: &Stored) -> Vec<Option<Placement>> {
+        let placement = |hook| self.hub.fleet.placement(&in_namespace(hook, &stored.namespace));
+        install_hooks(subject, stored).map(placement).collect()
     }
 
     async fn annotate(&self, subject: &Subject, clusters: &Names) -> Result<(), Error> {
@@ -148,19 +142,30 @@ fn recorded(subject: &Subject) -> Option<Names> {
 }
 
 fn has_hooks(subject: &Subject, stored: &Stored) -> bool {
-    !stored.install_hooks.is_empty() && !subject.it.spec.install.disable_hooks
+    install_hooks(subject, stored).next().is_some()
+}
+
+fn install_hooks<'a>(subject: &'a Subject, stored: &'a Stored) -> impl Iterator<Item = &'a Value> {
+    stored.hooks.iter().filter(|it| runs_at(it, Action::Install, &subject.it.spec))
+}
+
+/// A chart may leave out the namespace of its release.
+pub(super) fn in_namespace(object: &Value, namespace: &str) -> Value {
+    let mut object = object.clone();
+    if object::namespace(&object).is_empty() {
+        object["metadata"]["namespace"] = namespace.into();
+    }
+    object
 }
 
 fn upgrade_runs_hooks(subject: &Subject, stored: &Stored) -> bool {
-    let mut hooks = stored.install_hooks.iter();
-    hooks.all(|it| it.runs_at_upgrades) && !subject.it.spec.upgrade.disable_hooks
+    install_hooks(subject, stored).all(|it| runs_at(it, Action::Upgrade, &subject.it.spec))
 }
 
 fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> Message {
     let ObjectKey { namespace, name, .. } = &subject.key;
     let annotate = command!("kubectl annotate helmrelease {} -n {} --overwrite", name, namespace);
-    let hooks: Names =
-        stored.install_hooks.iter().map(|it| object::name(&it.object).into()).collect();
+    let hooks: Names = install_hooks(subject, stored).map(|it| object::name(it).into()).collect();
     let fact = format!(
         "the release reached {} after its install, so these hooks have not run there: {}",
         joined(missed, ", "),

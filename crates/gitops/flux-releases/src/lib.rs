@@ -4,13 +4,15 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `storage`, `act`, `runs` with `slots`,
-//! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `deletion`, `children`,
-//! `unplaced`, `objects`, `sources`, `hooks`, `recording`, `status`.
+//! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `staged_hooks`,
+//! `delivery`, `deletion`, `children`, `unplaced`, `ending`, `objects`, `sources`, `hooks`, `recording`, `status`.
 
 mod act;
 mod chart;
 mod children;
 mod deletion;
+mod delivery;
+mod ending;
 mod holds;
 mod hooks;
 mod inputs;
@@ -22,6 +24,7 @@ mod rivals;
 mod runs;
 mod slots;
 mod sources;
+mod staged_hooks;
 mod status;
 mod storage;
 mod succession;
@@ -37,6 +40,7 @@ use std::{
 };
 
 use kogge_api::{
+    condition,
     flux::{DriftMode, HelmRelease},
     kind::HELM_RELEASE,
     reason,
@@ -59,7 +63,7 @@ use kogge_flux_sources::charts::Charts;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_owners::owner::Owner;
 use kogge_release::{
-    Action, Carried, GROUP, Observed, Obstacle, Plan, Storage, Stored, Target, Wait,
+    Action, Carried, Finished, GROUP, Observed, Obstacle, Plan, Storage, Stored, Target, Wait,
 };
 use serde_json::{Value, json};
 
@@ -71,7 +75,10 @@ use self::{
     succession::{Claim, Claims},
 };
 
-pub use self::chart::{helm_chart, source_of};
+pub use self::{
+    chart::{helm_chart, source_of},
+    staged_hooks::HookRun,
+};
 
 const STATE_ERROR: &str = "StateError";
 
@@ -188,7 +195,7 @@ impl ReleaseController {
                 Ok(Some(WHILE_RUNNING))
             }
             // A held upgrade has not failed. The next reconcile reports it.
-            Some(Progress::Ended(..)) if self.renders.has_held(&subject.key) => {
+            Some(Progress::Ended(_, done)) if self.is_held(&subject.key, &done) => {
                 self.runs.remove(&subject.key);
                 Ok(Some(Duration::ZERO))
             }
@@ -208,6 +215,13 @@ impl ReleaseController {
             None if subject.it.spec.suspend => Ok(None),
             None => Box::pin(self.advance(subject)).await,
         }
+    }
+
+    /// Whether a run has ended because of the gate, and not because of a fault.
+    fn is_held(&self, key: &ObjectKey, done: &Finished) -> bool {
+        let is_release = matches!(done.action, Action::Install | Action::Upgrade);
+        self.renders.has_held(key)
+            || is_release && done.result.is_err() && self.renders.hook_waits(key)
     }
 
     /// Observes, decides, and starts the next action.
@@ -239,7 +253,12 @@ impl ReleaseController {
         {
             let missed = self.missed_hooks(subject, stored).await?;
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
+            let early = staged_hooks::warning(subject, stored);
+            self.set_finding(subject, &mut plan.status, condition::HOOKS_STAGED, early);
         }
+        let undelivered = delivery::still_undelivered(subject);
+        let awaits_clusters = undelivered.is_some();
+        self.set_finding(subject, &mut plan.status, condition::DELIVERED, undelivered);
         let held = self.why_held(subject, plan.action, &inputs, storage.latest.as_ref()).await;
         let is_own =
             |it: &&Stored| plan.status.history.first().is_some_and(|own| own.version == it.version);
@@ -253,6 +272,10 @@ impl ReleaseController {
             }
         }
         held.map_or(Ok(()), Err)?;
+        if matches!(plan.action, Some(Action::Install | Action::Upgrade)) && !subject.to.is_remote()
+        {
+            inputs.origin.files().unwrap_or_default().clone_into(&mut plan.status.chart_files);
+        }
         if plan.action.is_none() {
             self.hub.restored.record_run(&subject.key, None);
         }
@@ -275,6 +298,7 @@ impl ReleaseController {
             let is_waiting = self.hub.removals.is_waiting(&subject.key);
             if is_waiting { removal::pause(&self.hub, &subject.owner()) } else { WHILE_BLOCKED }
         });
+        let pause = pause.into_iter().chain(awaits_clusters.then_some(WHILE_BLOCKED)).min();
         Ok(again.map(|it| pause.map_or(it, |pause| it.min(pause))))
     }
 
@@ -346,7 +370,9 @@ impl Controller for ReleaseController {
         let place = Writer::from(&it).place();
         let is_busy = matches!(progress, Some(Progress::Queued | Progress::Running(..)));
         if place != Place::Hub && is_busy && it.metadata.deletion_timestamp.is_none() {
-            return self.report_turn(key, it).await;
+            let is_overtaken = self.supervise_instance(key, &it, progress.as_ref()).await;
+            let again = self.report_turn(key, it).await?;
+            return Ok(again.or(is_overtaken.then_some(WHILE_RUNNING)));
         }
         let Some(claim) = self.claims.claim(key, &place, Target::present(&it)) else {
             return Ok(Some(WHILE_CLAIMED));

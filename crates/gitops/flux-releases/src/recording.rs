@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use kogge_api::flux::HelmReleaseStatus;
+use kogge_api::{condition::DELIVERED, flux::HelmReleaseStatus};
 use kogge_engine::runner::Requeue;
 use kogge_flux_removal::{applied::Run, labels, request};
 use kogge_release::{Action, Finished, Storage, Stored};
 use kogge_sync::canonical;
 
-use super::{ReleaseController, Stop, Subject, leftovers, rivals, status};
+use super::{ReleaseController, Stop, Subject, delivery, leftovers, rivals, status};
 
 impl ReleaseController {
     /// Adds the result of an action to the status. `subject.it` is as at the start of that action.
@@ -33,6 +33,11 @@ impl ReleaseController {
             self.check_placeable(subject, &mut plan.status, &inventory);
         } else {
             self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
+        }
+        if done.action.needs_helm() && done.action != Action::Test {
+            let is_open = done.result.is_ok() && self.renders.is_left_to_gate(&subject.key);
+            let found = is_open.then(|| delivery::undelivered(subject, &plan.status)).flatten();
+            self.set_finding(subject, &mut plan.status, DELIVERED, found);
         }
         leftovers::record(subject, done.action, self.renders.left(&subject.key), &mut plan.status)
             .await;

@@ -14,7 +14,10 @@ use kogge_engine::{
 };
 use kogge_metrics::{ControllerMetrics, Outcome, Registry};
 use kogge_model::{ObjectKey, locks};
-use kogge_release::{Finished, helm::Program};
+use kogge_release::{
+    Finished,
+    helm::{Activity, Program},
+};
 use tokio::{
     sync::{Notify, OnceCell},
     task::JoinSet,
@@ -42,6 +45,7 @@ struct Run {
     generation: i64,
     state: Arc<Mutex<State>>,
     interrupt: Arc<Notify>,
+    activity: Activity,
     _task: JoinSet<()>,
 }
 
@@ -100,6 +104,7 @@ impl Runs {
         ask: Ask,
         release: &HelmRelease,
         mut done: Finished,
+        activity: Activity,
         work: impl FnOnce(Rendering) -> F + Send + 'static,
     ) {
         let state = Arc::new(Mutex::new(State {
@@ -146,7 +151,8 @@ impl Runs {
         });
         let uid = release.metadata.uid.clone();
         let generation = release.metadata.generation;
-        locks::lock(&self.all).insert(key, Run { uid, generation, state, interrupt, _task: task });
+        locks::lock(&self.all)
+            .insert(key, Run { uid, generation, state, interrupt, activity, _task: task });
     }
 
     /// `None` if a HelmRelease has no run. A change drops a run that is still queued.
@@ -185,6 +191,13 @@ impl Runs {
             if ends {
                 run.interrupt.notify_one();
             }
+        }
+    }
+
+    /// Ends a run, unless that could interrupt a hook or a Job.
+    pub fn end_if_safe(&self, key: &ObjectKey) {
+        if let Some(run) = locks::lock(&self.all).get(key).filter(|it| it.activity.seal()) {
+            run.interrupt.notify_one();
         }
     }
 

@@ -3,7 +3,7 @@
 use kogge_api::{
     Condition, condition, find_condition,
     flux::{HelmRelease, HelmReleaseStatus, InventoryEntry},
-    set_condition,
+    reason, set_condition,
 };
 use kogge_client::Error;
 use kogge_engine::{events::Event, runner::Requeue};
@@ -13,7 +13,11 @@ use kogge_model::{ObjectKey, locks, text::list, well_known::FLUX_FINALIZER};
 use kogge_release::Plan;
 use serde_json::json;
 
-use super::{API_VERSION, KIND, ReleaseController, Subject, hooks::HOOKS_MISSED, runs::LONG_QUEUE};
+use super::{
+    API_VERSION, KIND, ReleaseController, Subject,
+    hooks::{HOOKS_MISSED, HOOKS_RAN},
+    runs::LONG_QUEUE,
+};
 
 const MOST_NAMED: usize = 5;
 
@@ -74,8 +78,16 @@ impl ReleaseController {
         found: Option<Condition>,
     ) {
         let Some(found) = found else { return status.conditions.retain(|it| it.kind != kind) };
-        if find_condition(&status.conditions, kind).is_none_or(|it| it.message != found.message) {
-            let reason = if kind == PLACEABLE { NEVER_PLACED } else { HOOKS_MISSED };
+        let reason = match kind {
+            PLACEABLE => Some(NEVER_PLACED),
+            HOOKS_RAN => Some(HOOKS_MISSED),
+            condition::HOOKS_STAGED => Some(reason::HOOKS_NOT_STAGED),
+            // The rollout has the events about its stages.
+            _ => None,
+        };
+        if let Some(reason) = reason
+            && find_condition(&status.conditions, kind).is_none_or(|it| it.message != found.message)
+        {
             self.hub.events.record(Event::about(
                 &subject.object,
                 true,
@@ -158,7 +170,10 @@ pub(super) fn entries(status: &HelmReleaseStatus) -> &[InventoryEntry] {
 
 /// Makes a release not ready that Helm has completed, but that is incomplete on a cluster.
 fn lower_ready(status: &mut HelmReleaseStatus, before: &HelmReleaseStatus, now: jiff::Timestamp) {
-    let is_fault = |it: &&Condition| [NEVER_PLACED, HOOKS_MISSED].contains(&it.reason.as_str());
+    let is_fault = |it: &&Condition| {
+        it.kind == condition::DELIVERED
+            || [NEVER_PLACED, HOOKS_MISSED].contains(&it.reason.as_str())
+    };
     let fault =
         status.conditions.iter().filter(is_fault).find(|it| it.kind != condition::READY).cloned();
     let ready = status.conditions.iter_mut().find(|it| it.kind == condition::READY && it.is_true());

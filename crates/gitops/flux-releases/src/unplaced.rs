@@ -38,6 +38,7 @@ impl ReleaseController {
         started: &HelmRelease,
         elapsed: Duration,
     ) -> Result<(), Error> {
+        self.supervise_templates(subject, started).await;
         let mut status = subject.it.status.clone();
         let unplaced = self.unplaced(started, elapsed);
         let now = &subject.it.metadata;
@@ -49,6 +50,12 @@ impl ReleaseController {
         awaits_objects(&mut status, wait.as_deref());
         self.runs.set_obstacle(&subject.key, unplaced, ends);
         self.write_status(subject, &status).await
+    }
+
+    /// The objects of a release that become ready only on a cluster.
+    pub(super) fn awaited(&self, release: &HelmRelease) -> Vec<Value> {
+        let like = |(group, kind)| ObjectKey::new(group, kind, release.target_namespace(), "");
+        AWAITED.into_iter().flat_map(|kind| self.labelled(release, &like(kind))).collect()
     }
 
     fn unplaced(&self, release: &HelmRelease, elapsed: Duration) -> Option<String> {
@@ -68,7 +75,7 @@ impl ReleaseController {
                 && object["status"]["phase"] != "Bound"
                 && !self.is_placed(object)
         };
-        let all = AWAITED.into_iter().flat_map(|kind| self.labelled(release, &like(kind)));
+        let all = self.awaited(release).into_iter();
         let names = first_few(all.filter(is_unplaced).map(|it| name(&it)).collect()).join(", ");
         if names.is_empty() {
             None

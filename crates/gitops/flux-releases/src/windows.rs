@@ -8,7 +8,7 @@ use kogge_release::{Action, Obstacle, Stored, Target};
 use kogge_sync::gate::{self, Change, Request, Wait};
 use serde_json::json;
 
-use super::{ReleaseController, Subject, inputs::Inputs};
+use super::{ReleaseController, Subject, delivery, inputs::Inputs};
 
 const MOST_NAMED: usize = 5;
 
@@ -24,6 +24,14 @@ impl ReleaseController {
         if matches!(action, Some(Action::Install | Action::Upgrade))
             && let Some(held) = self.renders.second_flux(subject, &inputs.wanted, stored)
         {
+            return Some(held);
+        }
+        if matches!(action, Some(Action::Install | Action::Upgrade))
+            && let Some(held) = self.renders.early_hooks(subject, &inputs.wanted)
+        {
+            return Some(held);
+        }
+        if let Some(held) = delivery::hold(subject, action, inputs, stored) {
             return Some(held);
         }
         if let Err(closed) = admit(subject, action) {

@@ -23,7 +23,7 @@ use kogge_flux_sources::{
 pub use self::{generator::GeneratorController, notification::Webhooks};
 pub use kogge_flux_core::{
     artifacts::git::Git,
-    context::{Context, Copies, Fleet, Staged, StagedObjects, Versions},
+    context::{Context, Copies, Delivery, Fleet, LaterStage, Staged, StagedObjects, Versions},
     live::LiveController,
     stages,
     upgrade::stop_mark,

@@ -3,12 +3,13 @@
 //! Helm's Secrets are the record of a release. The hub reads them ([`Storage`]), [`decide`]
 //! selects one [`Action`], and [`record`] turns its result into the status. Only [`helm`] does IO.
 //!
-//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `carried`, `helm`.
+//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `hooks`, `carried`, `helm`.
 
 mod carried;
 pub mod crds;
 mod decide;
 pub mod helm;
+pub mod hooks;
 mod stored;
 mod target;
 pub mod values;
@@ -19,6 +20,6 @@ pub use decide::{
     Action, Event, Finished, Observed, Obstacle, Plan, Wait, awaits_objects, blocked, decide,
     next_check, record, shorten_timeouts, timeout,
 };
-pub use stored::{InstallHook, Storage, Stored, StoredError, mark};
+pub use stored::{Storage, Stored, StoredError, mark};
 pub use target::{GROUP, Target, origin_labels};
 pub use wanted::{ChartVersion, Wanted};

@@ -51,18 +51,11 @@ pub struct Stored {
     pub last_deployed: Timestamp,
     pub deleted: Option<Timestamp>,
     pub tests: BTreeMap<String, TestHook>,
-    pub install_hooks: Vec<InstallHook>,
+    /// The hooks that are Jobs or Pods. Their namespaces may be missing.
+    pub hooks: Vec<Value>,
     /// `None` if another program than the hub made the release.
     pub inputs: Option<String>,
     pub is_applied_on_server: bool,
-}
-
-/// A Job or a Pod that Helm runs at an install.
-#[derive(Clone, Debug, PartialEq)]
-pub struct InstallHook {
-    /// The hook's namespace is as the chart wrote it, and may be missing.
-    pub object: Value,
-    pub runs_at_upgrades: bool,
 }
 
 /// The message has no part of the content, which includes the values.
@@ -143,18 +136,12 @@ fn tests(release: &Value) -> BTreeMap<String, TestHook> {
     items(release, "/hooks").iter().filter(is_test).map(read).collect()
 }
 
-fn install_hooks(release: &Value) -> Vec<InstallHook> {
+fn hooks(release: &Value) -> Vec<Value> {
     let read = |hook: &Value| {
-        let runs_at = |action: &str| {
-            let mut events = items(hook, "/events").iter().filter_map(Value::as_str);
-            events.any(|it| it.ends_with(action))
-        };
-        let runs = ["Job", "Pod"].contains(&text(hook, "/kind")) && runs_at("-install");
-        let manifest = runs.then(|| yaml::objects(text(hook, "/manifest"), Reading::Kubectl))?;
-        let object = manifest.ok()?.pop()?.value;
-        Some(InstallHook { object, runs_at_upgrades: runs_at("-upgrade") })
+        Some(yaml::objects(text(hook, "/manifest"), Reading::Kubectl).ok()?.pop()?.value)
     };
-    items(release, "/hooks").iter().filter_map(read).collect()
+    let all = items(release, "/hooks").iter();
+    all.filter(|it| ["Job", "Pod"].contains(&text(it, "/kind"))).filter_map(read).collect()
 }
 
 impl Stored {
@@ -176,7 +163,7 @@ impl Stored {
             last_deployed: time(&it, "/info/last_deployed").unwrap_or_default(),
             deleted: time(&it, "/info/deleted"),
             tests: tests(&it),
-            install_hooks: install_hooks(&it),
+            hooks: hooks(&it),
             inputs: object::label(secret, INPUTS).map(str::to_owned),
             is_applied_on_server: it["apply_method"] == "ssa",
         })

@@ -1,6 +1,6 @@
 //! Answers the questions that the controllers of Flux have about the fleet.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::future::BoxFuture;
 use kogge_agent::link::{Outcome, Report};
@@ -10,7 +10,7 @@ use kogge_api::{
     rollout::Phase,
 };
 use kogge_client::Client;
-use kogge_flux::{Copies, Fleet, Staged, StagedObjects};
+use kogge_flux::{Copies, Delivery, Fleet, LaterStage, Staged, StagedObjects};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
@@ -139,6 +139,36 @@ impl Fleet for FluxFleet {
             }
         })
         .collect()
+    }
+
+    fn later_stages(&self, templates: &[Value]) -> Vec<LaterStage> {
+        let placed = templates.iter().filter(|it| self.policies.select(it).is_some());
+        let found = placed.filter_map(|it| self.hub.rollouts.of(&ObjectKey::of(it), Some(it)));
+        let rollouts: BTreeMap<_, _> =
+            found.filter(|it| !it.is_for_windows()).map(|it| (it.key.clone(), it)).collect();
+        let clusters = self.policies.clusters();
+        let mut later = Vec::new();
+        for (key, rollout) in rollouts {
+            let spec = &rollout.spec;
+            let staged = || clusters.iter().filter_map(|it| Some((it, spec.stage_of(it)?)));
+            let first = staged().map(|(_, at)| at).min();
+            for (cluster, at) in staged() {
+                if Some(at) != first || spec.stages[..=at].iter().any(|it| it.approval) {
+                    let stage = spec.stages[at].name.clone();
+                    later.push(LaterStage {
+                        cluster: cluster.name.clone(),
+                        stage,
+                        rollout: key.clone(),
+                    });
+                }
+            }
+        }
+        later
+    }
+
+    fn delivery(&self, template: &Value) -> Delivery {
+        let Self { hub, policies, reports } = self.clone();
+        crate::rollout::delivery(&HubState { hub, policies, reports }, template)
     }
 
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact> {

@@ -17,7 +17,7 @@ use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{
     ObjectKey, locks, object,
     secrets::is_secret,
-    well_known::{HELM_HOOK, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
+    well_known::{HELM_HOOK, HELM_RELEASE_NAME, KUSTOMIZATION_NAME, UNSTAGED_HOOKS},
 };
 use kogge_placement::{Cluster, stages::RolloutSpec};
 use kogge_sync::{gate, pod::runs_once};
@@ -111,6 +111,10 @@ impl Rollout {
         }
         if self.is_for_windows() {
             return true;
+        }
+        let annotation = |name| object::annotation(template, name);
+        if annotation(HELM_HOOK).is_some() && annotation(UNSTAGED_HOOKS) == Some("true") {
+            return false;
         }
         let comes_with_workload = || {
             let mut revisions = self.in_use().chain(self.revision(self.status.revision));

@@ -196,7 +196,7 @@ mod tests {
             object::text(&stored, "/data/text")[..1].to_owned()
         };
         let names =
-            |all: &[Value]| Vec::from_iter(all.iter().map(|it| object::name(it).to_owned()));
+            |all: &[Value]| all.iter().map(|it| object::name(it).to_owned()).collect::<Vec<_>>();
         let first = secrets(&rollout, 2, &revision("a"));
         first.iter().for_each(store);
         let second = next_edition(&cache, &rollout, 2, &revision("b"));

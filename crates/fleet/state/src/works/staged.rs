@@ -223,9 +223,11 @@ impl StagingInput<'_> {
 
     /// Whether a Job from before a freeze would start only now, for example after an uncordon.
     fn would_start(&self, cluster: &str) -> bool {
-        let waits = || match self.rollout.is_for_windows() {
-            true => self.is_withheld(cluster),
-            false => !(self.has_copy)(cluster) && self.cluster(cluster).is_some_and(self.is_closed),
+        let waits = || {
+            if self.rollout.is_for_windows() {
+                return self.is_withheld(cluster);
+            }
+            !(self.has_copy)(cluster) && self.cluster(cluster).is_some_and(self.is_closed)
         };
         runs_once(self.key) && waits() && !self.moves_to(cluster)
     }

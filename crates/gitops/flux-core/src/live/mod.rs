@@ -141,10 +141,19 @@ fn announce(hub: &Context, instance: &Value, own: &Verdict) {
 
 /// The cause of an instance's trouble by its agent's last report, for the message of a failed run.
 pub fn cause(fleet: &dyn Fleet, key: &ObjectKey) -> Option<String> {
+    let found = last_report(fleet, key)?;
+    (found.health >= LiveHealth::Progressing).then_some(found.message)
+}
+
+/// Whether the agent of an instance reports a fault, also while Helm runs.
+pub fn has_fault(fleet: &dyn Fleet, key: &ObjectKey) -> bool {
+    last_report(fleet, key).is_some_and(|it| it.health.is_fault())
+}
+
+fn last_report(fleet: &dyn Fleet, key: &ObjectKey) -> Option<Verdict> {
     let (_, cluster) = key.name.rsplit_once('.')?;
     let Sight::Report(report) = fleet.sight(cluster, key) else { return None };
-    let found = Verdict::of_objects(report.objects.clone());
-    (found.health >= LiveHealth::Progressing).then_some(found.message)
+    Some(Verdict::of_objects(report.objects.clone()))
 }
 
 /// For a change of nothing but an owner's live health, returns the owners that have to run: only an

@@ -36,6 +36,8 @@ pub enum Health {
     Unready(String),
     /// Like `Unready`, but the hub cannot fetch a source, which is no fault of the revision.
     WithoutArtifact(String),
+    /// Helm still runs for an earlier revision, so no fault says anything about this one.
+    Busy(String),
     Stalled(String),
 }
 
@@ -120,7 +122,12 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
     let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
     let why = about(&with_cause(instance, &ready, cause));
     let current = live.as_ref().filter(|it| has_run && !it.is_outdated);
+    let reconciling =
+        object::condition(instance, condition::RECONCILING).map(Condition::deserialize);
+    let runs_helm =
+        matches!(reconciling, Some(Ok(it)) if it.details().awaits == Some(Awaited::Helm));
     match ready.status {
+        _ if runs_helm && !has_run => Health::Busy(why),
         ConditionStatus::True if !has_run => waits(),
         ConditionStatus::True => live.map_or(Health::Ready, |it| rate_live(&it, about)),
         ConditionStatus::False if ready.details().awaits == Some(Awaited::Artifact) => {

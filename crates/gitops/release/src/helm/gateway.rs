@@ -20,8 +20,8 @@ use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinSet};
 
 use super::{
-    Job,
-    waiting::{self, Judge},
+    Activity, Job,
+    waiting::{self, Informers},
 };
 use crate::Target;
 
@@ -59,7 +59,8 @@ pub(super) struct Gateway {
 struct Route {
     client: Client,
     target: Target,
-    judge: Judge,
+    informers: Arc<Informers>,
+    activity: Activity,
     is_shared: Shared,
     writes: Arc<dyn Writes>,
     /// The digest of the header `Authorization`. The time to compare digests reveals nothing.
@@ -74,10 +75,12 @@ impl Gateway {
         let header = format!("Basic {}", STANDARD.encode(format!("helm:{password}")));
         let authorization = kogge_fetch::digest(header.as_bytes());
         let mut serving = JoinSet::new();
+        let target = Target::present(&job.release);
         let route = Route {
             client: job.client.clone(),
-            target: Target::present(&job.release),
-            judge: job.judge.clone(),
+            informers: Arc::new(Informers::new(job.judge.clone(), job.activity.clone(), &target)),
+            activity: job.activity.clone(),
+            target,
             is_shared: job.is_shared.clone(),
             writes: job.writes.clone(),
             authorization,
@@ -129,7 +132,7 @@ async fn serve(listener: TcpListener, route: Arc<Route>) {
 
 /// Helm reads a whole answer into memory, and a watch line by line.
 fn allowance(uri: &Uri) -> Allowance {
-    match uri.query().unwrap_or_default().split('&').any(|it| it == "watch=true") {
+    match waiting::is_watch(uri) {
         true => Allowance::new(Size::PAGE).by_line(),
         false if waiting::is_informer(uri) => Allowance::new(Size::PAGE),
         // The hub only passes these on. The schemas of a cluster with many definitions are large.
@@ -165,6 +168,13 @@ impl Route {
         let body = Limited::new(body, LARGEST_REQUEST).collect().await;
         let body = body.map_err(|_| StatusCode::PAYLOAD_TOO_LARGE)?.to_bytes();
         let uri = in_storage(&self.target, &parts.method, &parts.uri, &body);
+        let is_write = [Method::POST, Method::PUT, Method::PATCH].contains(&parts.method);
+        if is_write
+            && !is_storage(&self.target, &parts.method, &parts.uri, &body)
+            && !self.activity.admits_write(&body)
+        {
+            return Err(StatusCode::SERVICE_UNAVAILABLE);
+        }
         if parts.method == Method::DELETE && self.is_shared(&uri).await? {
             // Helm takes the object for deleted.
             return Err(StatusCode::NOT_FOUND);
@@ -192,7 +202,7 @@ impl Route {
         let response = self.client.forward(request).await.map_err(|_| StatusCode::BAD_GATEWAY)?;
         let response = response.map(|it| allowance(&parts.uri).limit(it));
         let is_wait = parts.method == Method::GET && waiting::is_informer(&parts.uri);
-        Ok(if is_wait { waiting::with_readiness(response, self.judge.clone()) } else { response })
+        Ok(if is_wait { self.informers.with_readiness(&parts.uri, response) } else { response })
     }
 
     async fn is_shared(&self, uri: &str) -> Result<bool, StatusCode> {
@@ -236,19 +246,29 @@ impl Route {
 
 /// Returns the URI of a request, in the storage namespace if it is for the release's Secrets.
 fn in_storage(target: &Target, method: &Method, uri: &Uri, body: &[u8]) -> String {
-    let secrets = |namespace: &str| format!("/api/v1/namespaces/{namespace}/secrets");
+    if is_storage(target, method, uri, body) {
+        uri.to_string().replacen(&secrets(&target.namespace), &secrets(&target.storage), 1)
+    } else {
+        uri.to_string()
+    }
+}
+
+fn is_storage(target: &Target, method: &Method, uri: &Uri, body: &[u8]) -> bool {
     let uri = uri.to_string();
-    let Some(rest) = uri.strip_prefix(&secrets(&target.namespace)) else { return uri };
+    let Some(rest) = uri.strip_prefix(&secrets(&target.namespace)) else { return false };
     let name = target.revision_prefix();
-    let is_storage = if let Some(one) = rest.strip_prefix('/') {
+    if let Some(one) = rest.strip_prefix('/') {
         one.starts_with(&name)
     } else if method == Method::POST {
         // The body is JSON or protobuf. Both have the name as it is.
         body.windows(name.len()).any(|it| it == name.as_bytes())
     } else {
         rest.contains(&encode("owner=helm"))
-    };
-    if is_storage { secrets(&target.storage) + rest } else { uri }
+    }
+}
+
+fn secrets(namespace: &str) -> String {
+    format!("/api/v1/namespaces/{namespace}/secrets")
 }
 
 #[cfg(test)]

@@ -3,9 +3,10 @@
 //! Helm gets no credential of the hub. It connects to a `gateway` that exists only for this run,
 //! and that makes each request with the rights of the HelmRelease.
 //!
-//! Reading order: this file, `program`, `arguments`, `schemas`, `gateway` with `waiting`, `post_render`.
+//! Reading order: this file, `program`, `arguments`, `schemas`, `gateway` with `waiting` and `activity`, `post_render`.
 //! `template` only renders, for plans.
 
+mod activity;
 mod arguments;
 mod gateway;
 mod post_render;
@@ -25,15 +26,16 @@ use kogge_model::{duration, text};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use self::{
-    arguments::{CHART, VALUES, arguments},
-    gateway::Gateway,
-};
 pub use self::{
+    activity::Activity,
     gateway::{Shared, Writes},
     program::Program,
     template::{Template, template},
     waiting::{Judge, Readiness},
+};
+use self::{
+    arguments::{CHART, VALUES, arguments},
+    gateway::Gateway,
 };
 use crate::{Action, Wanted};
 
@@ -59,6 +61,8 @@ pub struct Job {
     pub was_applied_on_server: bool,
     /// The client reaches a cluster, and not the hub.
     pub is_remote: bool,
+    /// The upgrade takes an instance back to an earlier revision of its rollout.
+    pub is_undo: bool,
     /// Runs no hooks and waits for no objects, since clusters get no changes now.
     pub is_recovering: bool,
     /// With `Access::Network`, Helm can connect only to the gateway.
@@ -66,6 +70,7 @@ pub struct Job {
     /// Has the rights of the HelmRelease.
     pub client: Client,
     pub judge: Judge,
+    pub activity: Activity,
     pub guard: Guard,
     pub is_shared: Shared,
     pub writes: Arc<dyn Writes>,

@@ -8,15 +8,18 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 use kogge_api::flux::HelmRelease;
 use kogge_git::{Access, Confined, Directory, Options};
 use kogge_model::{
-    chain, object,
-    well_known::HELM_HOOK,
+    chain,
+    well_known::UNSTAGED_HOOKS,
     yaml::{self, Reading},
 };
 use serde_json::{Value, json};
 use tokio::{io::AsyncWriteExt as _, net::unix::pipe, time::sleep};
 
 use super::{Job, POLL_INTERVAL};
-use crate::origin_labels;
+use crate::{
+    hooks::{as_rollback, is_hook},
+    origin_labels,
+};
 
 /// The directory of plugins, and the name of the only one.
 pub(super) const PLUGINS: &str = "plugins";
@@ -53,11 +56,22 @@ pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Resu
     let file = place.join(RENDERED);
     let it = job.release.clone();
     let guard = job.guard.clone();
+    let is_undo = job.is_undo;
+    let is_remote = job.is_remote;
     let result = tokio::task::spawn_blocking(move || {
         let rendered = fs::read_to_string(file).map_err(failed)?;
         let objects = post_render(&it, &rendered);
         let objects = objects.map_err(|why| format!("could not post-render the chart: {why}"))?;
-        let (hooks, others): (Vec<_>, _) = objects.into_iter().partition(is_hook);
+        let (mut hooks, others): (Vec<_>, _) = objects.into_iter().partition(is_hook);
+        if is_undo {
+            hooks = as_rollback(hooks, &it.spec);
+        }
+        if !is_remote && it.has_unstaged_hooks() {
+            // A Job needs the other hooks on its cluster, such as its ServiceAccount.
+            for hook in &mut hooks {
+                hook["metadata"]["annotations"][UNSTAGED_HOOKS] = "true".into();
+            }
+        }
         Ok::<_, String>(for_helm([guard(others, &hooks)?, hooks].concat()))
     });
     let result = result.await.map_err(|it| failed(it.into()))??;
@@ -76,10 +90,6 @@ pub(super) fn post_render(release: &HelmRelease, rendered: &str) -> Result<Vec<V
         hooks = transform(release, to_text(&hooks))?;
     }
     Ok([transform(release, to_text(&others))?, hooks].concat())
-}
-
-pub(super) fn is_hook(object: &Value) -> bool {
-    object::annotation(object, HELM_HOOK).is_some()
 }
 
 fn for_helm(mut objects: Vec<Value>) -> String {
@@ -125,6 +135,8 @@ fn to_text(objects: &[Value]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use kogge_model::object;
+
     use super::*;
 
     #[track_caller]

@@ -11,10 +11,10 @@ use super::{
     ERRORS, Program, RENDER_TIMEOUT,
     arguments::{CHART, VALUES},
     ended,
-    post_render::{is_hook, post_render},
+    post_render::post_render,
     readable,
 };
-use crate::{Target, crds, origin_labels};
+use crate::{Target, crds, hooks::is_hook, origin_labels};
 
 const OUTPUT: &str = "output";
 /// A confined program has one port or all. No server listens on this one.

@@ -41,6 +41,8 @@ pub(super) enum Rating {
     /// The cluster does not answer.
     Silent,
     Unhealthy,
+    /// The cluster cannot get the revision before Helm has ended for an earlier one.
+    Busy,
     /// The object will not become healthy by itself.
     Failed,
 }
@@ -186,6 +188,7 @@ impl RolloutController {
             Some(Health::WithoutArtifact(why)) => {
                 Gate { is_external: true, ..Gate::new(Rating::Unhealthy, &why) }
             }
+            Some(Health::Busy(why)) => Gate::new(Rating::Busy, &why),
             Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
             // Only the parent has the reason why an instance cannot be written.
             waiting => match (object::condition(parent, condition::READY), waiting) {

@@ -1,6 +1,6 @@
 //! Follows the health of the current stage over time: its timeout, its soak and its relapses. Pure.
 
-use std::time::Duration;
+use std::{mem, time::Duration};
 
 use kogge_api::rollout::{Phase, Progress, RolloutRequest};
 use kogge_model::duration;
@@ -42,7 +42,7 @@ pub(super) fn check(
     let healthy = match rating {
         Rating::Empty => return None,
         Rating::Healthy | Rating::Unjudged => true,
-        Rating::Unhealthy | Rating::Failed => false,
+        Rating::Unhealthy | Rating::Busy | Rating::Failed => false,
         // Time without reports is no soak.
         Rating::Skipped | Rating::Silent => progress.healthy && seen.age(progress.since) >= soak,
         Rating::Unknown | Rating::Changing => progress.healthy,
@@ -53,6 +53,10 @@ pub(super) fn check(
         progress.since = seen.now;
     }
     record_silence(seen, *rating, progress);
+    // The timeout begins when the revision can be applied.
+    if mem::replace(&mut progress.is_busy, *rating == Rating::Busy) && !progress.is_busy {
+        progress.since = seen.now;
+    }
     let timeout = stage.time_limit();
     let limit = duration::format_millis(timeout);
     let waited = if seen.undoes_failures() {
@@ -65,7 +69,7 @@ pub(super) fn check(
         _ if progress.silent_since.is_some_and(|it| seen.watched_age(it) >= timeout) => {
             (Phase::Stopped, format!("has no verdict after {limit}: {why}"))
         }
-        Rating::Skipped | Rating::Unknown | Rating::Silent => {
+        Rating::Skipped | Rating::Unknown | Rating::Silent | Rating::Busy => {
             (Phase::Progressing, format!("waits: {why}"))
         }
         _ if healthy && seen.age(progress.since) < soak => {

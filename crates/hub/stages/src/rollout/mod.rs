@@ -4,7 +4,7 @@
 //! Reading order: `snapshot` builds a revision, and `amend` updates the stored ones. `gate`,
 //! `readings` and `arrival` fill `observed`. [`decide`]
 //! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters, and `restored`
-//! the end of a recovery. This file reads and writes around them. The invariants are in
+//! the end of a recovery. This file reads and writes around them. `delivery` answers releases for the fleet. The invariants are in
 //! docs/internals/rollouts.md.
 
 mod amend;
@@ -12,6 +12,7 @@ mod arrival;
 mod checks;
 mod commits;
 mod decide;
+mod delivery;
 mod gate;
 mod health;
 mod observed;
@@ -58,6 +59,7 @@ use kogge_sync::pod::runs_once;
 use serde_json::json;
 use tokio::time::Instant;
 
+pub(crate) use self::delivery::delivery;
 pub use self::restored::Comparison;
 use self::{
     decide::{awaits_cause, decide},
@@ -294,7 +296,7 @@ impl Controller for RolloutController {
         let is_outdated = locks::lock(&self.outdated).remove(key);
         let Some(rollout) = self.hub.rollouts.get(key) else { return Ok(None) };
         let is_outdated = is_outdated || rollout.status.revision == 0;
-        let compare_again = || drop(locks::lock(&self.outdated).insert(key.clone()));
+        let compare_again = || _ = locks::lock(&self.outdated).insert(key.clone());
         let mut present = is_outdated.then(|| self.snapshot(&rollout));
         if let Some(now) = &mut present {
             if rollout.status.revision != 0 && self.awaits_owner(&rollout, now) {

@@ -8,6 +8,7 @@ mod status;
 
 use std::collections::BTreeMap;
 
+use kogge_model::well_known::UNSTAGED_HOOKS;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -137,6 +138,11 @@ pub enum DriftMode {
 }
 
 impl HelmRelease {
+    /// Whether its hooks may run on all stages of a rollout at once.
+    pub fn has_unstaged_hooks(&self) -> bool {
+        self.metadata.annotations.get(UNSTAGED_HOOKS).is_some_and(|it| it == "true")
+    }
+
     /// The namespace of the chart's objects.
     pub fn target_namespace(&self) -> &str {
         self.or_own_namespace(&self.spec.target_namespace)

@@ -36,6 +36,9 @@ pub struct HelmReleaseStatus {
     /// Hash of the common metadata of the release.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_common_metadata_digest: String,
+    /// Hash of the files of a chart from Git, at its last install or upgrade for the fleet.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub chart_files: String,
     /// Workloads of an instance, and its other objects that are not healthy. The worst come first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<crate::flux::LiveObject>,

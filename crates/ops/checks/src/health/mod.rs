@@ -81,5 +81,6 @@ pub const RULES: &[crate::Rule] = &[
     fleet::git::KUSTOMIZATION_FAILED,
     fleet::git::RELEASE_FAILED,
     fleet::git::WITHOUT_EFFECT,
+    fleet::git::HOOKS_NOT_STAGED,
     fleet::live::UNHEALTHY,
 ];

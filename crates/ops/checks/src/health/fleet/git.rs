@@ -56,6 +56,29 @@ pub const WITHOUT_EFFECT: Rule = Rule {
     ..BASE
 };
 
+pub const HOOKS_NOT_STAGED: Rule = Rule {
+    id: "hooks-not-staged",
+    title: "A HelmRelease will wait, since its hooks would overtake a stage",
+    severity: Severity::Warning,
+    targets: &[Target::Hub],
+    needs: &[HELM_RELEASE],
+    check: early_hooks,
+    ..BASE
+};
+
+/// A release that waits already is among the failed ones.
+fn early_hooks(_: &Snapshot, hub: &Cluster) -> Vec<Finding> {
+    let findings = hub.typed().releases.iter().filter_map(|(key, release)| {
+        let all = &release.status.conditions;
+        let waits = unready(all).is_some_and(|it| it.reason == reason::HOOKS_NOT_STAGED);
+        let found = having(all, condition::HOOKS_STAGED, false).filter(|_| !waits)?;
+        let message = format!("{} is false: {}", found.kind, explanation(found));
+        let finding = Finding::about(key.clone(), message).show(Command::on("describe", key, &[]));
+        Some(finding.advice("Take one of the steps that the message names.").fix(Fix::Advice))
+    });
+    findings.collect()
+}
+
 fn caveats(_: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let typed = hub.typed();
     let synced = typed.kustomizations.iter().map(|(key, it)| (key, &it.status.conditions));
@@ -246,6 +269,14 @@ mod tests {
             check(&rule, &[conditioned(failed.clone(), "Ready=Unknown Progressing", 60)], "");
             check(&rule, &[failed], "It is not ready (Failed): no.");
         }
+    }
+
+    #[test]
+    fn release_whose_hooks_will_wait_is_named_once() {
+        let release = object(HELM_RELEASE, "app", json!({}));
+        let settled = conditioned(release, "HooksStaged=False HooksNotStaged: no", 0);
+        check(&HOOKS_NOT_STAGED, std::slice::from_ref(&settled), "HooksStaged is false: no.");
+        check(&HOOKS_NOT_STAGED, &[conditioned(settled, "Ready=False HooksNotStaged: no", 0)], "");
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub use self::{
     hubs::HubLocations,
     loss::{Impact, Loss, Purchase, Stranded},
     parts::{Move, Remark, Share},
-    plan::{Action, Change, Clusters, Commit, Commits, Plan},
+    plan::{Action, Change, Clusters, Commit, Commits, Hook, Plan},
     print::{markdown, overview, text},
     request::{Approval, Files, Manifest, PATH, Request, Revision},
     sections::list,

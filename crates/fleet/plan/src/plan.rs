@@ -20,6 +20,9 @@ pub struct Plan {
     pub hub: Vec<Change>,
     /// Each cluster with a change is in exactly one entry.
     pub clusters: Vec<Clusters>,
+    /// The Jobs and Pods that Helm runs for these changes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<Hook>,
     pub moves: Vec<Move>,
     /// The results for clusters that are lost or drained.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,6 +53,12 @@ pub struct Commit {
     pub author: String,
 }
 
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Hook {
+    pub object: ObjectKey,
+    pub clusters: Vec<String>,
+}
+
 /// Clusters with equal changes.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Clusters {
@@ -69,6 +78,9 @@ pub struct Change {
     /// The change waits until a suspension ends.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspended: bool,
+    /// The deleted object may hold data that no apply brings back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub data: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +100,7 @@ impl Plan {
         self.incomplete
             || self.losses.iter().any(|it| !it.is_survived())
             || !self.hub.is_empty()
+            || !self.hooks.is_empty()
             || on_clusters.any(|it| !it.suspended)
     }
 
@@ -105,6 +118,6 @@ impl Plan {
 
 impl Change {
     pub fn new(action: Action, object: ObjectKey) -> Self {
-        Self { action, object, replicas: None, fields: Vec::new(), suspended: false }
+        Self { action, object, replicas: None, fields: Vec::new(), suspended: false, data: false }
     }
 }

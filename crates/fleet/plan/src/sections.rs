@@ -46,6 +46,8 @@ pub(crate) fn changes(plan: &Plan) -> Vec<Section> {
             .into_iter()
             .filter_map(|(clusters, lines)| section(&list(&clusters), lines)),
     );
+    let hooks = plan.hooks.iter().map(|it| format!("{} on {}", it.object, list(&it.clusters)));
+    all.extend(section("Hooks that will run", hooks));
     all.extend(section("Moves", plan.moves.iter().map(moved)));
     all.extend(plan.losses.iter().flat_map(of_loss));
     all
@@ -120,8 +122,23 @@ fn loss_summary(loss: &Loss) -> String {
 }
 
 pub(crate) fn problems(plan: &Plan) -> Vec<Section> {
-    let all = [("Warnings", &plan.warnings), ("Errors", &plan.errors)];
-    all.into_iter().filter_map(|(title, it)| section(title, it.iter().flat_map(remark))).collect()
+    let all = [
+        section("Warnings", plan.warnings.iter().flat_map(remark)),
+        section("Data that will be deleted", deleted_data(plan)),
+        section("Errors", plan.errors.iter().flat_map(remark)),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+fn deleted_data(plan: &Plan) -> impl Iterator<Item = String> {
+    let mut clusters: BTreeMap<_, BTreeSet<&String>> = BTreeMap::new();
+    for equal in &plan.clusters {
+        for change in equal.changes.iter().filter(|it| it.data && it.action == Action::Delete) {
+            clusters.entry(&change.object).or_default().extend(&equal.names);
+        }
+    }
+    let line = |(object, names)| format!("{object} on {}", kogge_model::text::list(names, NAMES));
+    clusters.into_iter().map(line)
 }
 
 /// Counts the changes. The result has no text of users.
@@ -149,10 +166,14 @@ pub(crate) fn summary(plan: &Plan) -> String {
     let mut text = match plan.clusters.iter().map(|it| it.names.len()).sum() {
         _ if !plan.losses.is_empty() => loss_summary(&plan.losses[0]),
         0 if plan.incomplete => "No visible changes on clusters.".to_owned(),
+        0 if !plan.hooks.is_empty() => "No changes of lasting objects.".to_owned(),
         0 if plan.hub.is_empty() => "No changes.".to_owned(),
         0 => "No changes on clusters.".to_owned(),
         clusters => format!("Plan for {}: {}.", count(clusters, "cluster"), counts.join(", ")),
     };
+    if !plan.hooks.is_empty() {
+        text += &format!(" {} to run.", count(plan.hooks.len(), "hook"));
+    }
     if !plan.errors.is_empty() {
         text += &format!(" {}.", count(plan.errors.len(), "error"));
     }

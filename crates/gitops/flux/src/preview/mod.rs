@@ -37,21 +37,20 @@ use kogge_flux_core::{
 };
 use kogge_flux_instances::is_taken_over;
 use kogge_flux_kustomizations::{Obstacle, deletes_objects, restore};
-use kogge_flux_releases::source_of;
+use kogge_flux_releases::{HookRun, source_of};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
     data::may_be_data,
     ownership::HELM_MANAGER,
     removal::{Cause, Fate, Planned, Removal},
-    strip::strip,
 };
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    releases::{Renderer, hidden_values, reinstall},
+    releases::{Rendered, Renderer, hidden_values, reinstall},
     side::{Expanded, Owner, Side},
 };
 
@@ -72,6 +71,8 @@ pub struct Preview {
     pub differences: Vec<Difference>,
     /// The HelmReleases that run for the fleet, each with its present and its planned objects.
     pub releases: Vec<(Value, [Objects; 2])>,
+    /// The Jobs and Pods that Helm would run, once for each cluster.
+    pub hooks: BTreeSet<(Origin, ObjectKey)>,
     pub obstacles: Vec<(Origin, Obstacle)>,
     /// After a recovery: the clusters that have a namespaced object of some instance.
     pub clusters_in_use: BTreeSet<String>,
@@ -190,8 +191,11 @@ impl Preview {
                 self.obstacles.push((origin.clone(), warning));
             }
             match renderer.render(versions, &nothing, "").await {
-                Ok([old, new]) if old == new => {}
-                Ok(objects) => self.releases.push((last, objects)),
+                Ok(rendered) => {
+                    self.add_hooks_for_fleet(sides, &origin, &last, &rendered);
+                    let [old, new] = &rendered.objects;
+                    self.releases.extend((old != new).then_some((last, rendered.objects)));
+                }
                 Err(obstacle) => self.obstacles.push((origin, obstacle)),
             }
         }
@@ -208,6 +212,30 @@ impl Preview {
         }
     }
 
+    fn add_hooks_for_fleet(
+        &mut self,
+        sides: &[Side; 2],
+        origin: &Origin,
+        release: &Value,
+        rendered: &Rendered,
+    ) {
+        let release = HelmRelease::deserialize(release).unwrap_or_default();
+        let objects = rendered.objects.iter().flat_map(Objects::values);
+        let run = HookRun::new(&release, rendered.hooks.iter(), objects);
+        for (hook, cluster) in run.places(&sides[1].hub) {
+            self.hooks.insert((Origin { cluster, ..origin.clone() }, hook));
+        }
+        // Only the hub itself has the rollouts.
+        let held = run.hold(&sides[0].hub, &release);
+        self.obstacles.extend(held.map(|it| (origin.clone(), Obstacle::Waits(it.text))));
+    }
+
+    /// Records the hooks of an instance, and returns its objects.
+    fn add_hooks(&mut self, origin: &Origin, rendered: Rendered) -> [Objects; 2] {
+        self.hooks.extend(rendered.hooks.iter().map(|it| (origin.clone(), ObjectKey::of(it))));
+        rendered.objects
+    }
+
     fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Planned) {
         self.obstacles.extend(fate.warning(key).map(|it| (origin.clone(), Obstacle::Waits(it))));
     }
@@ -220,8 +248,10 @@ impl Preview {
         both: &[Expanded; 2],
         renderer: &mut Renderer<'_>,
     ) -> Result<[Objects; 2], Obstacle> {
-        let [mut before, _] = renderer.render([old, None], both, &origin.cluster).await?;
-        let [_, after] = renderer.render([None, new], both, &origin.cluster).await?;
+        let uninstall = renderer.render([old, None], both, &origin.cluster).await?;
+        let install = renderer.render([None, new], both, &origin.cluster).await?;
+        let [mut before, _] = self.add_hooks(origin, uninstall);
+        let [_, after] = self.add_hooks(origin, install);
         let all: Vec<&Value> = before.values().collect();
         let removal = Removal { cause: Cause::Reinstall, ..Removal::default() };
         let decided = fates::fates(renderer.hubs()[0], &removal, &BTreeSet::new(), &all, &all);
@@ -267,7 +297,10 @@ impl Preview {
                 self.obstacles
                     .extend(warnings.into_iter().flatten().map(|it| (origin.clone(), it)));
                 let rendered = match reinstall(versions) {
-                    None => renderer.render(versions, &both, &origin.cluster).await,
+                    None => {
+                        let rendered = renderer.render(versions, &both, &origin.cluster).await;
+                        rendered.map(|it| self.add_hooks(origin, it))
+                    }
                     Some(_) => self.add_reinstall(origin, versions, &both, renderer).await,
                 };
                 match rendered {
@@ -348,10 +381,11 @@ fn prunes(origin: &Origin, [new, old]: [&Expanded; 2]) -> bool {
 }
 
 /// Writes the changes of a release to a hub's copy, with the release's rights. Fields that the change
-/// leaves alone keep the values that the hub has.
+/// leaves alone keep the values that the hub has. `written` takes the hub's defaults out of an object.
 pub async fn apply(
     hub: &Context,
     (release, [old, new]): &(Value, [Objects; 2]),
+    written: impl Fn(&Value) -> Value,
 ) -> Result<(), Error> {
     let release = HelmRelease::deserialize(release).unwrap_or_default();
     let account = release.spec.service_account_name.as_deref();
@@ -373,7 +407,7 @@ pub async fn apply(
         }
         kogge_sync::write::prepare_template(&mut planned, live.as_ref(), HELM_MANAGER);
         if let Some((before, live)) = old.get(key).zip(live) {
-            restore(&mut planned, before, &strip(live));
+            restore(&mut planned, before, &written(&live));
         }
         let options = Apply { manager: HELM_MANAGER, force: true, dry_run: false };
         hub.revisions.reached(&client.apply(&resource, &planned, options).await?).await;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::{
-    flux::{Artifact, HelmRelease},
+    flux::{Artifact, HelmRelease, InstanceStage},
     kind::{CLUSTER, HELM_CHART},
 };
 use kogge_flux_core::{
@@ -17,8 +17,9 @@ use kogge_flux_releases::{helm_chart, source_of};
 use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_release::{
-    Target,
+    Action, ChartVersion, Target, Wanted,
     helm::{self, Program, Template},
+    hooks::{is_hook, runs_at},
     values,
 };
 use kogge_sync::canonical;
@@ -60,11 +61,26 @@ impl Input {
     }
 }
 
+/// The present and the planned objects of a release.
+#[derive(Clone, Default)]
+pub(super) struct Rendered {
+    pub objects: [Objects; 2],
+    /// The Jobs and Pods that Helm runs on the way.
+    pub hooks: Vec<Value>,
+}
+
+/// One version of a release.
+#[derive(Default)]
+struct Render {
+    objects: Objects,
+    hooks: Vec<Value>,
+}
+
 pub(super) struct Renderer<'a> {
     sides: &'a [Side; 2],
     pub versions: Versions,
     program: Option<Program>,
-    known: BTreeMap<[Option<String>; 2], Result<[Objects; 2], Obstacle>>,
+    known: BTreeMap<[Option<String>; 2], Result<Rendered, Obstacle>>,
 }
 
 impl<'a> Renderer<'a> {
@@ -83,12 +99,12 @@ impl<'a> Renderer<'a> {
         releases: [Option<&Value>; 2],
         expanded: &[Expanded; 2],
         cluster: &str,
-    ) -> Result<[Objects; 2], Obstacle> {
+    ) -> Result<Rendered, Obstacle> {
         let read =
             |at: usize| releases[at].map(|it| input(&self.sides[at], it, &expanded[at], cluster));
         let inputs = match [read(0), read(1)] {
             [Some(Err(old)), Some(Err(new))] if old == new && self.versions == Versions::Newest => {
-                return Ok(Default::default());
+                return Ok(Rendered::default());
             }
             [old, new] => {
                 [old.transpose().map_err(present)?, new.transpose().map_err(Obstacle::Fails)?]
@@ -96,16 +112,25 @@ impl<'a> Renderer<'a> {
         };
         let hashes = inputs.each_ref().map(|it| it.as_ref().map(|input| input.hash.clone()));
         if hashes[0] == hashes[1] {
-            return Ok(Default::default());
+            return Ok(Rendered::default());
         }
         let by_chart = inputs.each_ref().map(|it| it.as_ref().is_some_and(Input::starts_flux));
         if !self.known.contains_key(&hashes) {
             let rendered = Box::pin(self.render_both(inputs, &expanded[0])).await;
             self.known.insert(hashes.clone(), rendered);
         }
-        let rendered = self.known[&hashes].clone()?;
-        let [had_flux, has_flux] =
-            [0, 1].map(|at| by_chart[at] || rendered[at].values().any(programs::starts_flux));
+        let mut rendered = self.known[&hashes].clone()?;
+        let action = match releases {
+            [None, _] => Action::Install,
+            [_, None] => Action::Uninstall,
+            [Some(old), Some(new)] if goes_back(old, new) => Action::Rollback(0),
+            _ => Action::Upgrade,
+        };
+        let last = releases.into_iter().flatten().next_back();
+        let spec = last.and_then(|it| HelmRelease::deserialize(it).ok()).unwrap_or_default().spec;
+        rendered.hooks.retain(|it| runs_at(it, action, &spec));
+        let [had_flux, has_flux] = [0, 1]
+            .map(|at| by_chart[at] || rendered.objects[at].values().any(programs::starts_flux));
         if has_flux && releases[1].is_some_and(|it| !self.may_install_flux(it, had_flux)) {
             return Err(Obstacle::Waits(programs::why_held("the release")));
         }
@@ -123,8 +148,9 @@ impl<'a> Renderer<'a> {
         &mut self,
         [old, new]: [Option<Input>; 2],
         before: &Expanded,
-    ) -> Result<[Objects; 2], Obstacle> {
-        let mut planned = Objects::new();
+    ) -> Result<Rendered, Obstacle> {
+        let mut planned = Render::default();
+        let mut planned_input = None;
         if let Some(mut new) = new {
             let stored = || self.sides[0].hub.cache.value(&new.source);
             let known = before.get(&new.source).cloned().or_else(stored).unwrap_or_default();
@@ -137,21 +163,32 @@ impl<'a> Renderer<'a> {
                 if new.is_whole && !is_changed { Obstacle::Fails } else { Obstacle::Waits };
             new.template.chart =
                 archive.map_err(|it| Obstacle::Waits(format!("not planned: {it}")))?;
-            planned = self.template(new.template).await.map_err(refuse)?;
+            planned = self.template(new.template.clone()).await.map_err(refuse)?;
+            planned_input = Some(new.template);
         }
-        let Some(mut old) = old else { return Ok([Objects::new(), planned]) };
+        let Some(mut old) = old else {
+            return Ok(Rendered {
+                objects: [Objects::new(), planned.objects],
+                hooks: planned.hooks,
+            });
+        };
         old.template.chart = archive(&self.sides[0], &old, false).await.map_err(present)?;
         let first = self.template(old.template.clone()).await.map_err(present)?;
+        let hooks = match planned_input {
+            Some(new) if is_upgrade(&old.template, &new) => planned.hooks,
+            Some(_) => Vec::new(),
+            None => first.hooks,
+        };
         // A second render shows the random values, such as passwords and certificates.
-        for (key, again) in self.template(old.template).await.map_err(present)? {
-            if let Some((new, first)) = planned.get_mut(&key).zip(first.get(&key)) {
+        for (key, again) in self.template(old.template).await.map_err(present)?.objects {
+            if let Some((new, first)) = planned.objects.get_mut(&key).zip(first.objects.get(&key)) {
                 keep_random(new, first, &again);
             }
         }
-        Ok([first, planned])
+        Ok(Rendered { objects: [first.objects, planned.objects], hooks })
     }
 
-    async fn template(&mut self, template: Template) -> Result<Objects, String> {
+    async fn template(&mut self, template: Template) -> Result<Render, String> {
         let program = match &self.program {
             Some(found) => found,
             None => self.program.insert(Program::find().await?),
@@ -159,7 +196,7 @@ impl<'a> Renderer<'a> {
         let Target { name, namespace, .. } = Target::wanted(&template.release);
         let rendered =
             helm::template(program, template).await.map_err(|it| helm::shortened(&it))?;
-        let mut objects = Objects::new();
+        let mut render = Render::default();
         for mut it in rendered {
             let api_version = object::text(&it, "/apiVersion");
             let kind = object::text(&it, "/kind");
@@ -167,11 +204,29 @@ impl<'a> Renderer<'a> {
             if object::namespace(&it).is_empty() && resource.is_ok_and(|found| found.namespaced) {
                 it["metadata"]["namespace"] = namespace.as_str().into();
             }
-            kogge_release::mark(&mut it, &name, &namespace);
-            objects.insert(ObjectKey::of(&it), it);
+            if is_hook(&it) {
+                render.hooks.push(it);
+            } else {
+                kogge_release::mark(&mut it, &name, &namespace);
+                render.objects.insert(ObjectKey::of(&it), it);
+            }
         }
-        Ok(objects)
+        Ok(render)
     }
+}
+
+/// A commit that leaves the chart's archive as it is starts no Helm.
+fn is_upgrade(old: &Template, new: &Template) -> bool {
+    let inputs = |it: &Template| {
+        Wanted::new(&it.release, ChartVersion::default(), it.values.clone()).inputs()
+    };
+    old.chart != new.chart || inputs(old) != inputs(new)
+}
+
+/// Whether an undo takes an instance to an earlier revision.
+fn goes_back(old: &Value, new: &Value) -> bool {
+    let stages = InstanceStage::of(old).zip(InstanceStage::of(new));
+    stages.is_some_and(|(old, new)| new.is_undo && new.revision < old.revision)
 }
 
 /// The warning for a release whose values come from a Secret that changes. No render reads a Secret.

@@ -14,7 +14,7 @@ use super::{
     post_render::post_render,
     readable,
 };
-use crate::{Target, crds, hooks::is_hook, origin_labels};
+use crate::{Target, crds, origin_labels};
 
 const OUTPUT: &str = "output";
 /// A confined program has one port or all. No server listens on this one.
@@ -32,7 +32,7 @@ pub struct Template {
     pub apis: Vec<String>,
 }
 
-/// Returns the objects of a release without its hooks. The error may contain values.
+/// Returns the objects of a release, and its hooks. The error may contain values.
 pub async fn template(program: &Program, input: Template) -> Result<Vec<Value>, String> {
     let failed = |error: io::Error| format!("could not run helm on the hub: {error}");
     let private = fs::Permissions::from_mode(0o700);
@@ -64,7 +64,6 @@ pub async fn template(program: &Program, input: Template) -> Result<Vec<Value>, 
     let finish = move || {
         let mut objects =
             post_render(&input.release, &read_all(&place.join(OUTPUT)).map_err(failed)?)?;
-        objects.retain(|it| !is_hook(it));
         // Other policies change no definition that exists.
         if crds::Policy::of(&input.release.spec.upgrade) == crds::Policy::CreateReplace {
             objects.extend(crds::of(&input.chart, &input.values, &origin_labels(&input.release))?);
@@ -76,8 +75,7 @@ pub async fn template(program: &Program, input: Template) -> Result<Vec<Value>, 
 
 fn arguments(input: &Template) -> Vec<String> {
     let Target { name, namespace, .. } = Target::wanted(&input.release);
-    let mut words =
-        ["template", "--skip-schema-validation", "--no-hooks"].map(str::to_owned).to_vec();
+    let mut words = ["template", "--skip-schema-validation"].map(str::to_owned).to_vec();
     words.extend([format!("--output-dir={OUTPUT}"), format!("--values={VALUES}")]);
     words.push(format!("--namespace={namespace}"));
     words.extend((!input.version.is_empty()).then(|| format!("--kube-version={}", input.version)));

@@ -112,6 +112,12 @@ async fn step_rollout(
     let HubState { hub, policies, reports } = reader.live.clone();
     let controller = RolloutController::new(hub, policies, reports);
     if let Some(mut status) = controller.status_with(key, &approval.annotation, &approval.value) {
+        // A retry gives the newest content a further number, and the copy has no Secrets for that.
+        let newest = reader.live.hub.rollouts.get(key).map_or(0, |it| it.status.revision);
+        status.revision = status.revision.min(newest);
+        for stage in &mut status.stages {
+            stage.revision = stage.revision.min(newest);
+        }
         // An approval is also for the clusters of its stage that wait for their turn.
         let approved = approval.value.split_once('/').map(|(_, stage)| stage);
         let is_approval = approval.annotation == RolloutRequest::Approve.annotation();

@@ -9,10 +9,11 @@ use kogge_flux::{
 };
 use kogge_model::{ObjectKey, object, secrets::without_values};
 use kogge_owners::kinds;
-use kogge_plan::{Action, Change, Plan, Remark, list};
+use kogge_plan::{Action, Change, Hook, Plan, Remark, list};
 use kogge_stages::fleet::flux_context;
 use kogge_state::{kinds::is_cluster, policies};
-use serde_json::json;
+use kogge_sync::data;
+use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::{PlanError, compare::fields, reader::Reader};
@@ -42,7 +43,8 @@ pub(super) async fn render(
     let compared = runtime.spawn(preview::compare(hubs, versions));
     let mut preview = compared.await.map_err(std::io::Error::from)??;
     for release in std::mem::take(&mut preview.releases) {
-        if let Err(error) = sandbox.run(Box::pin(preview::apply(&copy, &release))).await {
+        let written = |stored: &Value| hub.written.of(stored);
+        if let Err(error) = sandbox.run(Box::pin(preview::apply(&copy, &release, written))).await {
             let key = ObjectKey::of(&release.0);
             let why = without_values(&ObjectKey::new("", "Secret", "", ""), error.chain());
             let origin = Origin { owner: key.clone(), root: key, cluster: String::new() };
@@ -86,6 +88,15 @@ pub(super) fn describe(reader: &Reader, preview: Preview, plan: &mut Plan) {
             plan.add_cluster(&name, changes);
         }
     }
+    let mut hooks: BTreeMap<ObjectKey, Vec<String>> = BTreeMap::new();
+    for (origin, hook) in preview.hooks {
+        if may_get(&origin) && sees_values(&origin) {
+            hooks.entry(hook).or_default().push(origin.cluster);
+        } else {
+            plan.incomplete = true;
+        }
+    }
+    plan.hooks.extend(hooks.into_iter().map(|(object, clusters)| Hook { object, clusters }));
     let mut remarks: BTreeMap<(bool, ObjectKey, String), Vec<String>> = BTreeMap::new();
     for (origin, obstacle) in preview.obstacles {
         let (is_error, why) = match obstacle {
@@ -121,6 +132,9 @@ fn change(Difference { origin, mut key, versions }: Difference) -> Change {
             Change { fields: fields(&key, &old, &new), ..Change::new(Action::Change, key) }
         }
         [None, _] => Change::new(Action::Create, key),
-        [_, None] => Change::new(Action::Delete, key),
+        [Some(old), None] => {
+            let data = data::is_data(&data::marked(&old, || None));
+            Change { data, ..Change::new(Action::Delete, key) }
+        }
     }
 }

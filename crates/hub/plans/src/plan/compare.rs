@@ -18,10 +18,16 @@ use kogge_state::{reports::notices::removal, templates, works::snapshot::Cluster
 use kogge_sync::{data::is_data, retention};
 use serde_json::Value;
 
-use super::reader::Reader;
+use super::{reader::Reader, waiting::Waiting};
 use crate::sandbox::{Sandbox, render::Rendered};
 
-pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
+pub(super) fn describe(
+    reader: &Reader,
+    sandbox: &Sandbox,
+    rendered: &Rendered,
+    waiting: &Waiting,
+    plan: &mut Plan,
+) {
     for (key, old) in &sandbox.originals {
         let old = old.as_ref();
         let cache = &reader.copy.hub.cache;
@@ -40,7 +46,8 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         let states = [&rendered.before, &rendered.after, &rendered.resumed];
         let states = states.map(|it| it.get(name).unwrap_or(&nothing));
         let keys: BTreeSet<_> = states.iter().flat_map(|it| &it.works).map(|it| &it.key).collect();
-        let changes = keys.into_iter().filter_map(|it| comparison.on_cluster(name, it, states));
+        let caused = keys.into_iter().filter(|it| !waiting.is_untouched(rendered, name, it));
+        let changes = caused.filter_map(|it| comparison.on_cluster(name, it, states));
         let mut changes: Vec<Change> = changes.collect();
         plan.warnings.extend(take_left(reader, name, states[0], &mut changes));
         plan.warnings.extend(changes.iter().flat_map(|it| kept_claims(name, &it.object, states)));
@@ -193,7 +200,9 @@ fn between(key: &ObjectKey, old: Option<&Work>, new: Option<&Work>) -> Option<Ch
     };
     match (old, new) {
         (None, new) => new.map(|it| whole(Action::Create, it)),
-        (Some(old), None) => Some(whole(Action::Delete, old)),
+        (Some(old), None) => {
+            Some(Change { data: is_data(&content(old)), ..whole(Action::Delete, old) })
+        }
         // The hub has no record of the version that the cluster has kept.
         (Some(old), _) if old.hash.is_empty() => Some(Change::new(Action::Change, key.clone())),
         (Some(old), Some(new)) => {

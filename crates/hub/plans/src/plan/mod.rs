@@ -5,7 +5,7 @@
 //!
 //! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
 //! renders it, with `charts`. `compare`, `live`, `stages` and `remarks` describe the result, as far as
-//! `reader` allows. `loss` needs no copy, since it calls only the planners. `recovery` compares a
+//! `reader` allows, and without the releases in `waiting`. `loss` needs no copy, since it calls only the planners. `recovery` compares a
 //! restored hub with its clusters.
 
 mod approval;
@@ -19,9 +19,11 @@ mod reader;
 mod recovery;
 mod remarks;
 mod stages;
+mod waiting;
 
 use std::{collections::BTreeMap, io, time::Duration};
 
+use kogge_api::rollout::RolloutRequest;
 use kogge_apiserver::User;
 use kogge_flux::{Git, Versions};
 use kogge_model::well_known::APPROVE_DELETIONS;
@@ -30,7 +32,7 @@ use kogge_state::{HubState, ahead::Marks, kinds::is_cluster, rollouts::is_rollou
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 
-use self::{git::GitSync, reader::Reader};
+use self::{git::GitSync, reader::Reader, waiting::Waiting};
 use crate::sandbox::{Sandbox, place::Placer, render};
 
 /// An object of a request as JSON text, which is far smaller than its parsed form.
@@ -105,6 +107,7 @@ async fn run(
     let mut plan = Plan::default();
     let is_approval = matches!(request, Request::Approval(_));
     let steps_rollout = matches!(&request, Request::Approval(it) if it.objects.iter().any(|key| is_rollout(&key.group, &key.kind)));
+    let is_undo = matches!(&request, Request::Approval(it) if it.annotation == RolloutRequest::Undo.annotation());
     match request {
         Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
         Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
@@ -141,7 +144,11 @@ async fn run(
     sync.settle(&mut sandbox, &mut plan).await;
     placer.settle(&mut sandbox).await?;
     let rendered = render::render(&mut sandbox).await?;
-    compare::describe(&reader, &sandbox, &rendered, &mut plan);
+    let waiting = match versions {
+        Versions::Newest => Box::pin(Waiting::of(live, &sandbox.scope)).await?,
+        Versions::Staged => Waiting::default(),
+    };
+    compare::describe(&reader, &sandbox, &rendered, &waiting, &mut plan);
     remarks::add_unplaced(&reader, &sandbox, &mut plan);
     if is_approval {
         // These changes are the approval itself, and the taints that follow from it.
@@ -151,6 +158,9 @@ async fn run(
         }
     } else {
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);
+    }
+    if is_undo {
+        stages::add_old_secrets(&reader, &preview, &mut plan);
     }
     charts::describe(&reader, preview, &mut plan);
     if !is_approval {

@@ -1,16 +1,16 @@
 //! The parents that get another version on a cluster after a request to their rollout, and the commits
 //! that come with it. `charts` renders their objects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_flux::{
     Fleet as _, Git, Staged,
-    preview::{self, Difference, Log, Origin},
+    preview::{self, Difference, Log, Origin, Preview},
     stages,
 };
-use kogge_model::{ObjectKey, text::cut};
+use kogge_model::{ObjectKey, secrets::is_secret, text::cut, well_known::UNSTAGED};
 use kogge_placement::{Cluster, instances, overrides::OverridePolicy};
-use kogge_plan::{Commit, Commits, Plan};
+use kogge_plan::{Commit, Commits, Plan, Remark};
 use kogge_stages::fleet::{FluxFleet, flux_context};
 use kogge_state::policies;
 use kogge_sync::canonical;
@@ -50,6 +50,29 @@ pub(super) fn describe(reader: &Reader, git: &Git, plan: &mut Plan) -> Vec<Diffe
         }
     }
     differences
+}
+
+/// Names each Secret that an undo sets back, also to a caller who may not read it.
+pub(super) fn add_old_secrets(reader: &Reader, preview: &Preview, plan: &mut Plan) {
+    let mut secrets = BTreeSet::new();
+    for rollout in reader.live.hub.rollouts.all().iter().filter(|it| reader.may("get", &it.key)) {
+        let planned = reader.copy.hub.rollouts.get(&rollout.key);
+        let undo = planned.and_then(|it| it.status.undo.clone());
+        if let Some(undo) = undo.filter(|it| rollout.status.undo.as_ref() != Some(it)) {
+            let found = rollout.secrets_set_back(rollout.status.running(), undo.revision);
+            secrets.extend(found.into_iter().cloned());
+        }
+    }
+    let is_set_back = |it: &&Difference| {
+        is_secret(&it.key)
+            && it.versions.iter().all(Option::is_some)
+            && reader.may("get", &it.origin.root)
+    };
+    secrets.extend(preview.differences.iter().filter(is_set_back).map(|it| it.key.clone()));
+    let message = format!(
+        "the undo sets it back to its earlier content; to keep the present one, give it the annotation {UNSTAGED}=true"
+    );
+    plan.warnings.extend(secrets.iter().map(|key| Remark::new(key, &message)));
 }
 
 /// Takes the sources whose commits the plan can list out of both versions.

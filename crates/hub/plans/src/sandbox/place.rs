@@ -18,6 +18,8 @@ pub(crate) struct Placer {
     rebalancer: RebalancerController,
     /// The number of handled changes in the sandbox's log.
     seen: usize,
+    /// Templates that need a run although the log has no change of them.
+    added: BTreeSet<ObjectKey>,
 }
 
 impl Placer {
@@ -29,14 +31,19 @@ impl Placer {
             placement: PlacementController::new(state.hub, state.policies, state.reports, statuses)
                 .for_plan(),
             seen: 0,
+            added: BTreeSet::new(),
         }
+    }
+
+    pub(crate) fn add(&mut self, templates: Vec<ObjectKey>) {
+        self.added.extend(templates);
     }
 
     /// Runs the controllers until they write no more. Records a refused binding in the sandbox's
     /// `unplaced`, which the caller must report.
     pub async fn settle(&mut self, sandbox: &mut Sandbox) -> Result<(), Error> {
         let hub = sandbox.state.hub.clone();
-        let mut queue = BTreeSet::new();
+        let mut queue = std::mem::take(&mut self.added);
         while self.seen < sandbox.log.len() || sandbox.has_new_rules || !queue.is_empty() {
             let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
             queue.extend(affected(&self.placement, changes));

@@ -7,7 +7,7 @@ use kogge_model::ObjectKey;
 
 /// Templates share works only within a namespace, so a scope consists of whole namespaces. The
 /// empty name stands for objects without one.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Scope {
     namespaces: BTreeSet<String>,
     is_everything: bool,

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use kogge_api::ConditionStatus;
+use kogge_api::{Condition, ConditionStatus};
 use kogge_model::ObjectKey;
 use kogge_why::{OnCluster, State, instances};
 
@@ -166,11 +166,18 @@ impl Catalog {
         }
         states.sort_by(|a, b| natural(&a.name).cmp(&natural(&b.name)).then(b.state.cmp(&a.state)));
         states.dedup_by(|a, b| a.name == b.name);
+        // A healthy cluster may still run an earlier commit, if a written owner has yet to pass it on.
+        let is_behind = |owner: &Arc<Owner>| match &owner.role {
+            Role::Parent { ready } => !ready.as_ref().is_some_and(Condition::is_true),
+            Role::ForFleet { status, .. } => status.tone != Tone::Good,
+            Role::Instance { .. } => false,
+        };
+        let has_arrived = !all[owners.len()..].iter().any(is_behind);
         for it in &mut states {
-            // A cluster in another state may still run an earlier version.
-            let is_current = it.state <= State::Complete;
-            it.revision = if is_current { revision.to_owned() } else { String::new() };
-            it.state = if is_current { State::Healthy } else { it.state };
+            let is_healthy = it.state <= State::Complete;
+            it.revision =
+                if is_healthy && has_arrived { revision.to_owned() } else { String::new() };
+            it.state = if is_healthy { State::Healthy } else { it.state };
         }
         states
     }

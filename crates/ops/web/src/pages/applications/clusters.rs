@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use kogge_api::rollout::RevisionCommit;
 use kogge_why::OnCluster;
 use maud::{Markup, html};
 
@@ -75,8 +76,7 @@ async fn row(
                 }
             }
             td.wrap {
-                code { (short_revision(&state.revision)) }
-                @if let Some(it) = subject.commit(&state.revision) { small { (it.subject) } }
+                (version(subject, state))
                 @for it in running_images(subject, &state.name, pods) { small { (it) } }
             }
             td {
@@ -88,8 +88,26 @@ async fn row(
     })
 }
 
-/// The hub records no commit for an earlier version of a template. So a cluster that lacks the newest
-/// one shows the images of the workloads that are behind or not healthy.
+fn version(subject: &Subject<'_>, state: &OnCluster) -> Markup {
+    let staged = subject.staged_commit(state);
+    // The templates of a later commit may wait for this cluster's stage.
+    let is_own = |it: &RevisionCommit| {
+        state.revision.contains(&it.id) || subject.application.instance_on(&state.name).is_some()
+    };
+    html! {
+        @if let Some(it) = staged.filter(|it| !is_own(it)) {
+            code { (it.id.get(..7).unwrap_or(&it.id)) }
+            small { (it.title) }
+        } @else {
+            code { (short_revision(&state.revision)) }
+            @if let Some(it) = subject.commit(&state.revision) { small { (it.subject) } }
+            @else if let Some(it) = staged { small { (it.title) } }
+        }
+    }
+}
+
+/// Without a rollout, the hub records no commit for an earlier version of a template. So a cluster that
+/// lacks the newest one shows the images of the workloads that are behind or not healthy.
 fn running_images(subject: &Subject<'_>, cluster: &str, pods: &[Arc<Pod>]) -> Vec<String> {
     let is_behind =
         |workload: &&Workload| workload.on(cluster).is_some_and(|it| it.tone() != Tone::Good);

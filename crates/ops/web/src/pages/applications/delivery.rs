@@ -42,7 +42,7 @@ pub(super) async fn card(visit: &Visit, subject: &Subject<'_>) -> Result<Markup>
             "No stages",
             "All at once",
             &subject.application.status,
-            &Vec::from_iter(all),
+            versions(&Vec::from_iter(all)),
         )),
     }
     let rollout = subject.rollout.as_ref().filter(|it| it.holds.is_empty());
@@ -89,13 +89,16 @@ fn stages(rollout: &Rollout, clusters: &[OnCluster]) -> Vec<Branch> {
             state
         };
         let kind = format!("Stage with {}", count(stage.clusters, "cluster"));
-        steps.push(step(&kind, &stage.name, &state, &members));
+        let named = |number| Some(format!("revision {number}: {}", status.commit_of(number)?));
+        let commits: Vec<String> = stage.running().into_iter().filter_map(named).collect();
+        let runs = if commits.is_empty() { versions(&members) } else { commits };
+        steps.push(step(&kind, &stage.name, &state, runs));
     }
     steps
 }
 
-fn step(kind: &str, name: &str, status: &Status, clusters: &[&OnCluster]) -> Branch {
-    let lines = [vec![status.text.clone()], versions(clusters)].concat();
+fn step(kind: &str, name: &str, status: &Status, versions: Vec<String>) -> Branch {
+    let lines = [vec![status.text.clone()], versions].concat();
     Branch::new(kind, name).described(status.tone, lines.join("\n"))
 }
 

@@ -9,7 +9,7 @@ use futures::future::try_join_all;
 use kogge_api::{
     kind::{CLUSTER_ROLLOUT, HELM_RELEASE, KUSTOMIZATION, ROLLOUT},
     read,
-    rollout::{FOR_WINDOWS, RolloutStatus, StagedRollout},
+    rollout::{FOR_WINDOWS, RevisionCommit, RolloutStatus, StagedRollout},
 };
 use kogge_model::{ObjectKey, Resource, labels_of, object, well_known::CLUSTER_LABEL};
 use kogge_placement::{Template, stages::RolloutSpec};
@@ -74,6 +74,19 @@ impl<'a> Subject<'a> {
     pub fn commit(&self, revision: &str) -> Option<&Commit> {
         let mut all = self.rows.iter().flat_map(|it| &it.commits);
         all.find(|it| it.revision == revision && !it.author.is_empty())
+    }
+
+    /// The commit that a cluster runs by the record of the rollout.
+    pub fn staged_commit(&self, cluster: &OnCluster) -> Option<&RevisionCommit> {
+        let Rollout { status, stages, .. } = self.rollout.as_ref()?;
+        if self.application.instance_on(&cluster.name).is_some() {
+            // An instance may fail to apply its revision. Its version has the start of the commit.
+            let runs = |it: &&RevisionCommit| {
+                it.id.get(..12).is_some_and(|id| cluster.revision.contains(id))
+            };
+            return status.commits.iter().find(runs);
+        }
+        status.commit_of(status.revision_on(stages.get(&cluster.name)?, &cluster.name))
     }
 
     /// The clusters of the filter: those with a problem first, and then in the order of their stages.

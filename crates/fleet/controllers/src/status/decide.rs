@@ -151,8 +151,19 @@ fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
     }
     if !has_ended(&key.kind, &status) {
         add_pod_failure(&template, &lasting_faults(&seen.targets), &mut status, seen.now);
+    } else if key.kind == "Job" && seen.targets.iter().any(|it| it.is_outdated) {
+        delay_expiry(&mut status);
     }
     Some(status).filter(|it| !takes_end_back(&seen.template, it))
+}
+
+/// A Job that has failed on one stage must not expire, or the next revision would reach the later stages
+/// without it. Its `ttlSecondsAfterFinished` counts from the time in its conditions.
+fn delay_expiry(status: &mut Value) {
+    let conditions = status["conditions"].as_array_mut().into_iter().flatten();
+    for condition in conditions.filter_map(Value::as_object_mut) {
+        condition.remove("lastTransitionTime");
+    }
 }
 
 /// Returns the clusters whose pods have a lasting fault. The last report of a silent one counts.

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use kogge_api::reason;
 use kogge_flux_core::{context::Context, leaving::is_leaving, rules::ownership::named};
-use kogge_owners::owner::Owner;
+use kogge_owners::{lineage::has_instances, owner::Owner};
 
 use super::{others::neighbours, reachable, since_deletion};
 
@@ -21,7 +22,14 @@ pub(super) fn awaited(hub: &Context, owner: &Owner) -> Option<String> {
     let needed = reachable(&owner.key, &edges);
     let is_dependent =
         |other: &&Owner| other.dependencies().contains(&owner.key) && !needed.contains(&other.key);
-    let mut dependents = neighbours.iter().filter(is_dependent);
+    // It has only kept a rollout, which in turn waits for the objects of this owner.
+    let is_done = |other: &&Owner| {
+        other.is_deleting()
+            && other.ready_reason() == reason::WAITING_FOR_STAGE
+            && other.instance().is_none()
+            && !has_instances(&other.stored)
+    };
+    let mut dependents = neighbours.iter().filter(is_dependent).filter(|it| !is_done(it));
     let found = dependents.find(|other| is_early || is_leaving(hub, other))?;
     Some(format!("for the removal of {}, which depends on this one", named(&found.key)))
 }

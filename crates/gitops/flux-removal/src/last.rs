@@ -97,7 +97,7 @@ struct StagedRemoval<'a> {
     staged: &'a StagedObjects,
     /// The namespaces of the rollout, and of the objects that leave it.
     namespaces: BTreeSet<&'a str>,
-    /// The policies, sources and values of the parents that leave.
+    /// The policies, sources, values and rights of the parents that leave.
     inputs: BTreeSet<ObjectKey>,
     takes_rollout: bool,
 }
@@ -115,7 +115,10 @@ impl<'a> StagedRemoval<'a> {
         Self {
             staged,
             namespaces: keys.map(|key| key.namespace.as_str()).collect(),
-            inputs: parents.flat_map(|parent| inputs(hub, &parent)).collect(),
+            inputs: parents
+                .flat_map(|parent| [inputs(hub, &parent), rights(hub, &parent, deleted)])
+                .flatten()
+                .collect(),
             takes_rollout: deleted.contains(&staged.rollout),
         }
     }
@@ -123,14 +126,9 @@ impl<'a> StagedRemoval<'a> {
     fn needs(&self, key: &ObjectKey) -> bool {
         let StagedObjects { rollout, objects, checks } = self.staged;
         if grants_rights(key) {
-            let is_near = self.namespaces.contains(key.namespace.as_str());
-            // An instance uninstalls with the rights of its ServiceAccount.
-            let has_instances = !self.inputs.is_empty();
-            return if key.namespace.is_empty() {
-                self.takes_rollout
-            } else {
-                is_near && (self.takes_rollout || has_instances)
-            };
+            let is_near =
+                key.namespace.is_empty() || self.namespaces.contains(key.namespace.as_str());
+            return is_near && self.takes_rollout || self.inputs.contains(key);
         }
         key == rollout
             || key.is_namespace() && self.namespaces.contains(key.name.as_str())
@@ -145,5 +143,28 @@ fn inputs(hub: &Context, parent: &Owner) -> Vec<ObjectKey> {
         None => CLUSTER_POLICY.key("", &it.name),
     });
     let sources = stages::source_keys(&parent.stored).into_iter().chain(parent.source());
-    sources.chain(policy).chain(values_of(&parent.stored)).collect()
+    let is_allowed =
+        |it: &ObjectKey| hub.tenants.allows_reference(&parent.key.namespace, &it.namespace);
+    sources.filter(is_allowed).chain(policy).chain(values_of(&parent.stored)).collect()
+}
+
+/// An instance uninstalls with the rights of its ServiceAccount. Returns that, and its bindings and roles
+/// among the `deleted` objects.
+fn rights(hub: &Context, parent: &Owner, deleted: &BTreeSet<ObjectKey>) -> Vec<ObjectKey> {
+    let name = parent.stored["spec"]["serviceAccountName"].as_str().unwrap_or("default");
+    let home = parent.key.namespace.as_str();
+    let mut rights = vec![ObjectKey::new("", "ServiceAccount", home, name)];
+    for key in deleted.iter().filter(|it| it.group == RBAC) {
+        let binding = hub.cache.value(key).unwrap_or_default();
+        let is_account = |subject: &Value| {
+            subject["kind"] == "ServiceAccount"
+                && subject["name"] == name
+                && subject["namespace"].as_str().unwrap_or(&key.namespace) == home
+        };
+        if key.namespace == home && object::items(&binding, "/subjects").iter().any(is_account) {
+            let role = object::text(&binding, "/roleRef/name");
+            rights.extend([key.clone(), ObjectKey::new(RBAC, "Role", home, role)]);
+        }
+    }
+    rights
 }

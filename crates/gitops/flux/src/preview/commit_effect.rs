@@ -45,6 +45,8 @@ pub struct Comparison {
     pub effect: Effect,
     /// The Secrets and ConfigMaps that the later artifacts mark as unstaged.
     pub unstaged: BTreeSet<ObjectKey>,
+    /// The hashes of these objects in the earlier artifacts and in the later ones.
+    pub unstaged_hashes: [BTreeSet<String>; 2],
     /// Some instance cannot be built from the later artifacts.
     pub has_failure: bool,
 }
@@ -180,6 +182,12 @@ impl Walk<'_> {
         };
         let unstaged: BTreeSet<_> =
             new.iter().filter(|it| is_unstaged(it)).map(ObjectKey::of).collect();
+        for (hashes, built) in self.found.unstaged_hashes.iter_mut().zip([old.as_ref(), Some(&new)])
+        {
+            let own =
+                built.into_iter().flatten().filter(|it| unstaged.contains(&ObjectKey::of(it)));
+            hashes.extend(own.map(|it| canonical::hash(&canonical::bytes(it))));
+        }
         let staged_part = |objects: Vec<Value>| -> Vec<Value> {
             let only_key = |it: Value| match ObjectKey::of(&it) {
                 key if unstaged.contains(&key) => json!(key),

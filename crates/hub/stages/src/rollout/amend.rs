@@ -7,12 +7,17 @@
 use std::collections::BTreeMap;
 
 use kogge_api::{
-    flux::Artifact,
+    condition::READY,
+    flux::{Artifact, InstanceStage},
+    reason,
     rollout::{API_VERSION, Phase},
 };
 use kogge_client::Error;
-use kogge_flux::preview::commit_effect::{self, Comparison, Effect, Pins};
-use kogge_model::{ObjectKey, Resource, locks};
+use kogge_flux::{
+    preview::commit_effect::{self, Comparison, Effect, Pins},
+    stages,
+};
+use kogge_model::{ObjectKey, Resource, locks, object};
 use kogge_state::{
     ahead::Ahead,
     rollouts::{
@@ -21,7 +26,7 @@ use kogge_state::{
         storage,
     },
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::RolloutController;
 
@@ -100,16 +105,16 @@ impl RolloutController {
         if marks.any(|it| it.waits_for(&rollout.key)) {
             return None;
         }
-        let Comparison { effect, unstaged, has_failure } =
-            self.compare(compared, [&stored.sources, &later]).await?;
-        now.unstaged_objects.clone_from(&unstaged);
+        let comparison = self.compare(compared, [&stored.sources, &later]).await?;
+        let effect = comparison.effect;
+        now.unstaged_objects.clone_from(&comparison.unstaged);
         let status = &rollout.status;
         let is_undone = status.phase == Phase::Undone && number == status.revision;
         let renders_same = has_same_overrides
             && now.has_content_of(stored)
             && (effect == Effect::Nothing || effect == Effect::ChartVersion && is_undone);
         let mut next = stored.clone();
-        next.unstaged_objects = unstaged;
+        next.unstaged_objects.clone_from(&comparison.unstaged);
         if renders_same && effect == Effect::ChartVersion && status.running().any(|it| it == number)
         {
             found.is_early = true;
@@ -117,15 +122,54 @@ impl RolloutController {
         } else if renders_same {
             next.sources = later;
             next.unstaged_sources.clear();
-        } else if !next.unstaged_objects.is_empty()
-            && !has_failure
-            && later != next.unstaged_sources
-        {
+        } else if self.needs_later_unstaged(&key, number, stored, &later, &comparison).await {
             next.unstaged_sources = later;
         } else {
             return None;
         }
         Some(next)
+    }
+
+    /// Whether the instances of a revision have to take their unstaged objects from the `later` artifacts.
+    /// They then build these too, so a commit that nobody has approved can make their build fail.
+    async fn needs_later_unstaged(
+        &self,
+        parent: &ObjectKey,
+        revision: u32,
+        stored: &Version,
+        later: &Pins,
+        since_revision: &Comparison,
+    ) -> bool {
+        let Comparison { unstaged, unstaged_hashes: [old, new], has_failure, .. } = since_revision;
+        if *has_failure || unstaged.is_empty() || *later == stored.unstaged_sources {
+            return false;
+        }
+        if stored.unstaged_sources.is_empty() {
+            return old != new;
+        }
+        // An object that has lost its mark would return to the content of the revision.
+        if !unstaged.is_superset(&stored.unstaged_objects) {
+            return false;
+        }
+        let fails = |instance: &Value| {
+            InstanceStage::of(instance).is_some_and(|it| it.revision == revision)
+                && object::condition(instance, READY)
+                    .is_some_and(|it| it["reason"] == reason::BUILD_FAILED)
+        };
+        let clusters = self.policies.clusters();
+        let mut instances =
+            clusters.iter().flat_map(|it| stages::instances_on(&self.hub.cache, parent, &it.name));
+        if instances.any(|it| fails(&it)) {
+            return true;
+        }
+        let since_last = self.compare_again(parent, [&stored.unstaged_sources, later]).await;
+        since_last.is_some_and(|it| it.unstaged_hashes[0] != it.unstaged_hashes[1])
+    }
+
+    async fn compare_again(&self, parent: &ObjectKey, pins: [&Pins; 2]) -> Option<Comparison> {
+        let sources = self.sources.as_ref()?;
+        let parent = self.hub.cache.value(parent)?;
+        Some(Box::pin(commit_effect::compare(&sources.flux, &sources.git, &parent, pins)).await)
     }
 
     async fn compare(&self, compared: Compared, pins: [&Pins; 2]) -> Option<Comparison> {
@@ -139,10 +183,7 @@ impl RolloutController {
         {
             return Some(comparison.clone());
         }
-        let sources = self.sources.as_ref()?;
-        let parent = self.hub.cache.value(&compared.parent)?;
-        let comparison = commit_effect::compare(&sources.flux, &sources.git, &parent, pins);
-        let comparison = Box::pin(comparison).await;
+        let comparison = self.compare_again(&compared.parent, pins).await?;
         locks::lock(&self.comparisons).insert(compared, (digests, comparison.clone()));
         Some(comparison)
     }

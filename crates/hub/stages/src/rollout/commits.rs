@@ -82,6 +82,9 @@ impl RolloutController {
 
     fn changed_commits(&self, rollout: &Rollout, present: &Revision) -> Vec<SourceRevision> {
         let newest = rollout.revision(rollout.status.revision);
+        let may_read = |reader: &ObjectKey, commit: &SourceRevision| {
+            self.hub.tenants.allows_reference(&reader.namespace, &commit.source.namespace)
+        };
         let mut found = Vec::new();
         for (key, version) in &present.objects {
             let before = newest.and_then(|it| it.objects.get(key));
@@ -90,16 +93,32 @@ impl RolloutController {
                     .and_then(|it| it.sources.get(id))
                     .is_none_or(|it| it.digest != artifact.digest)
                 {
-                    found.extend(SourceRevision::of_artifact(id, artifact));
+                    let commit = SourceRevision::of_artifact(id, artifact);
+                    found.extend(commit.filter(|it| may_read(key, it)));
                 }
             }
         }
         let owners = self.changed_owners(rollout, present);
-        let mut written: Vec<_> = owners.iter().collect();
+        // A tenant can name any owner in a label, and must not learn the commits of another one.
+        let revisions = [present].into_iter().chain(newest);
+        let mut delivered: BTreeSet<ObjectKey> =
+            revisions.flat_map(|it| it.objects.keys().cloned()).collect();
+        let mut written = Vec::new();
+        for owner in &owners {
+            let is_writer = owner.objects().any(|it| delivered.contains(&it));
+            delivered.extend(is_writer.then(|| owner.key.clone()));
+            let Some(commit) = SourceRevision::of_owner(&self.hub.cache, owner) else { continue };
+            let is_known = rollout.status.commits.iter().any(|it| it.source == path(&commit));
+            if is_known
+                || rollout.key.namespace.is_empty()
+                || is_writer && may_read(&owner.key, &commit)
+            {
+                written.push((owner.is_release(), commit));
+            }
+        }
         // A commit to the values of a release is later than the one that has made its chart.
-        written.sort_by_key(|it| it.is_release());
-        let written =
-            written.into_iter().filter_map(|it| SourceRevision::of_owner(&self.hub.cache, it));
+        written.sort_by_key(|(is_release, _)| *is_release);
+        let written = written.into_iter().map(|(_, commit)| commit);
         let mut sources = BTreeSet::new();
         written
             .chain(found)
@@ -118,7 +137,7 @@ impl RolloutController {
             let title = it.title(&cache, &git).unwrap_or_default().replace(char::is_control, " ");
             Some(RevisionCommit {
                 revision: 0,
-                source: format!("{}/{}", it.source.namespace, it.source.name),
+                source: path(it),
                 id: it.commit_id()?.to_owned(),
                 title: cut(&title, TITLE_CHARS, "..."),
             })
@@ -126,4 +145,8 @@ impl RolloutController {
         let read = move || revisions.iter().filter_map(describe).collect();
         tokio::task::spawn_blocking(read).await.unwrap_or_default()
     }
+}
+
+fn path(commit: &SourceRevision) -> String {
+    format!("{}/{}", commit.source.namespace, commit.source.name)
 }

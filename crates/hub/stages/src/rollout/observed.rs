@@ -7,7 +7,7 @@ use kogge_api::rollout::{CheckStatus, Phase};
 use kogge_model::{ObjectKey, text::first_lines};
 use kogge_placement::stages::OnFailure;
 use kogge_state::{
-    policies,
+    overrides, policies,
     rollouts::{Rollout, revision::Revision},
 };
 
@@ -108,17 +108,31 @@ impl Change {
         let lines = || first_lines(changes.iter().flatten().map(line), MAX_LISTED_CHANGES);
         let is_gone = |(key, _): &(&ObjectKey, &str)| presence(key) == Presence::Gone;
         // An override policy leaves the revision together with its object.
-        let mut objects = changes
-            .iter()
-            .flatten()
-            .filter(|(key, how)| *how != "removed" || key.group != policies::GROUP);
+        let stable = rollout.revision(status.stable_revision);
+        let may_change_others = |policy: &ObjectKey| {
+            let all = stable
+                .into_iter()
+                .flat_map(|it| present.objects.keys().flat_map(|key| it.overrides.candidates(key)));
+            all.map(|it| overrides::key(it.namespace.as_deref(), &it.name)).any(|it| it == *policy)
+        };
+        let mut objects = changes.iter().flatten().filter(|(key, how)| {
+            *how != "removed" || key.group != policies::GROUP || may_change_others(key)
+        });
         if changes.iter().flatten().any(is_gone) && objects.all(is_gone) {
             return Some(Self::Done(lines()));
         }
         let complete =
             rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
         if since(status.revision).is_some_and(|it| it.is_empty()) {
-            if complete.is_some_and(|it| present.adds_running_job(it)) {
+            // A mark may have taken the only changes out of a revision that waits.
+            let is_marked = |line: &String| {
+                let mut unstaged = present.objects.iter().filter(|(_, it)| it.is_unstaged);
+                unstaged.any(|(key, _)| *line == format!("{key} changed"))
+            };
+            let is_emptied = status.phase != Phase::Complete
+                && changes.as_ref().is_some_and(Vec::is_empty)
+                && status.changes.iter().any(is_marked);
+            if is_emptied || complete.is_some_and(|it| present.adds_running_job(it)) {
                 return Some(Self::Proven);
             }
             rollout.revision(status.revision).filter(|it| present.adds_sources(it))?;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod admission;
+mod approvals;
 mod bootstrap;
 mod both_ways;
 mod capacity;

@@ -14,15 +14,15 @@ use kogge_rig::{Rig, instances::kustomization};
 
 use crate::shop::Shop;
 
-const CANARY: &str = "name: canary, targetCluster: {clusterNames: [member1]}, timeout: 1m";
+pub const CANARY: &str = "name: canary, targetCluster: {clusterNames: [member1]}, timeout: 1m";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+pub enum Way {
     Templates,
     Instances,
 }
 
-fn both_ways(play: impl Fn(Way) + Sync) {
+pub fn both_ways(play: impl Fn(Way) + Sync) {
     for way in [Way::Templates, Way::Instances] {
         eprintln!("with {way:?}");
         // Each rig needs its own thread.
@@ -30,7 +30,7 @@ fn both_ways(play: impl Fn(Way) + Sync) {
     }
 }
 
-fn web(tag: &str) -> String {
+pub fn web(tag: &str) -> String {
     format!(
         "---
 apiVersion: apps/v1
@@ -47,7 +47,7 @@ spec:
 }
 
 /// Two clusters that run version 1 of `web` from Git, under the rollout `all` with this part of a spec.
-fn start(way: Way, spec: &str) -> Shop {
+pub fn start(way: Way, spec: &str) -> Shop {
     let shop = Shop::on(Rig::up(2), &[("app", web("1"))]);
     match way {
         Way::Templates => shop.hub.apply(kustomization("app", "shop", "app", "")),
@@ -65,7 +65,7 @@ fn start(way: Way, spec: &str) -> Shop {
 
 /// Waits for a text in the rollout's conditions.
 #[track_caller]
-fn reports(shop: &Shop, text: &str) {
+pub fn reports(shop: &Shop, text: &str) {
     let read =
         || shop.hub.get("clusterstagedrollout all -o jsonpath={.status.conditions[*].message}");
     for _ in 0..200 {
@@ -78,7 +78,7 @@ fn reports(shop: &Shop, text: &str) {
 }
 
 /// The tag of `web` on each cluster.
-fn tags(shop: &Shop) -> [String; 2] {
+pub fn tags(shop: &Shop) -> [String; 2] {
     let image = "deploy web -o jsonpath={.spec.template.spec.containers[0].image}";
     shop.rig.members().map(|it| it.get(image).replace("web:", ""))
 }

@@ -25,6 +25,7 @@ mod moves;
 mod objects;
 mod on_call;
 mod planned_removals;
+mod release_histories;
 mod release_removals;
 mod removals;
 mod rest;

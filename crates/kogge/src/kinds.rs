@@ -64,6 +64,30 @@ pub async fn similar_object(
     kogge_model::text::suggestion(name, all.iter().map(kogge_model::object::name))
 }
 
+/// Reads the object that a user has named as in [`split`]. A kind without namespaces ignores `namespace`.
+pub async fn named_object(
+    hub: &Client,
+    object: &str,
+    name: Option<&str>,
+    namespace: &str,
+) -> anyhow::Result<(Resource, Value)> {
+    let (kind, name) = split(object, name)?;
+    let Some(resource) = resource_named(hub, kind).await? else {
+        anyhow::bail!("the hub has no kind {kind:?}{}", suggestion(hub, kind).await)
+    };
+    let namespace = if resource.namespaced { namespace } else { "" };
+    match hub.get(&resource, namespace, name).await {
+        Err(error) if error.is_not_found() => {
+            anyhow::bail!(
+                "{}{}",
+                error.chain(),
+                similar_object(hub, &resource, namespace, name).await
+            )
+        }
+        found => Ok((resource, found?)),
+    }
+}
+
 /// Returns the kind and the name of `KIND/NAME` or of `KIND NAME`.
 pub fn split<'a>(object: &'a str, name: Option<&'a str>) -> anyhow::Result<(&'a str, &'a str)> {
     let parts = match (object.split_once('/'), name) {

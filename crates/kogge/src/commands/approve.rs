@@ -32,26 +32,13 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (kind, name) = kinds::split(&args.object, args.name.as_deref())?;
     let access = args.target.access()?;
     let hub = access.client().await?;
-    let resource = kinds::resource_named(&hub, kind).await?;
-    let Some(resource) = resource else {
-        bail!("the hub has no kind {kind:?}{}", kinds::suggestion(&hub, kind).await)
-    };
     let namespace = args.namespace.as_deref().or(access.namespace.as_deref()).unwrap_or("default");
-    let namespace = if resource.namespaced { namespace } else { "" };
-    let found = match hub.get(&resource, namespace, name).await {
-        Err(error) if error.is_not_found() => {
-            bail!(
-                "{}{}",
-                error.chain(),
-                kinds::similar_object(&hub, &resource, namespace, name).await
-            )
-        }
-        found => found?,
-    };
+    let (resource, found) =
+        kinds::named_object(&hub, &args.object, args.name.as_deref(), namespace).await?;
     let key = ObjectKey::of(&found);
+    let ObjectKey { namespace, name, .. } = &key;
     let holds = Hold::all_of(&found);
     let Some(hold) = holds.iter().find(|it| matches!(it.subject, "deletions" | "removal")) else {
         match holds.first().map(|it| it.subject) {

@@ -10,7 +10,7 @@ use crate::{
         doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig,
         maintenance::{drain, freeze},
         man, migrate_store, plan, rebalance, reference, render, replace, restore, rollout, sim,
-        token, trust, unjoin, up, upgrade, version, why,
+        switch, token, trust, unjoin, up, upgrade, version, why,
     },
     examples,
     logs::{self, LogFormat, Role},
@@ -109,6 +109,8 @@ enum Command {
     Failover(failover::Args),
     #[command(after_long_help = examples::APPROVE)]
     Approve(approve::Args),
+    #[command(after_long_help = examples::SWITCH)]
+    Switch(switch::Args),
     #[command(after_long_help = examples::SIM)]
     Sim(sim::Args),
     Version(version::Args),
@@ -168,6 +170,7 @@ impl Cli {
             | Command::Rebalance(_)
             | Command::Restore(_)
             | Command::Replace(_)
+            | Command::Switch(_)
             | Command::Token(_)
             | Command::Trust(_)
             | Command::Unjoin(_) => true,
@@ -209,6 +212,7 @@ impl Cli {
             Command::Version(args) => version::run(args, out).await,
             Command::Failover(args) => failover::run(args, out).await,
             Command::Approve(args) => approve::run(args, out).await,
+            Command::Switch(args) => switch::run(args, out).await,
             Command::Sim(args) => sim::run(args, out).await,
             Command::Completion(args) => completion::run(args, Self::command(), out),
             Command::Doctor(args) => Box::pin(doctor::run(args, out)).await,

@@ -255,6 +255,13 @@ Examples:
   kogge failover status           Failed clusters, and what happens to their workloads
   kogge failover approve eu-1     Move the workloads of eu-1 to other clusters";
 
+pub const SWITCH: &str = "\
+Examples:
+  kogge switch helmrelease/ledger -n ledger --dry-run
+                                  The objects that its instances would take over
+  kogge switch kustomization/shop -n shop
+                                  Switch it, and wait for the instances";
+
 pub const APPROVE: &str = "\
 Examples:
   kogge approve cluster/eu-1 --dry-run

@@ -105,6 +105,8 @@ pub const PARTED: &str = "kogge.dev/parted";
 pub const FAILED_OVER_FROM: &str = "kogge.dev/failed-over-from";
 /// The annotation of a Cluster or a rollout with the time until which no window or freeze applies.
 pub const OPEN_UNTIL: &str = "kogge.dev/open-until";
+/// With `true`, a Kustomization or a HelmRelease hands its running objects to instances. The hub removes it.
+pub const SWITCH_TO_INSTANCES: &str = "kogge.dev/switch-to-instances";
 /// With `true`, a change of a Secret or a ConfigMap reaches all stages at once, and no undo takes it back.
 pub const UNSTAGED: &str = "kogge.dev/unstaged";
 /// With `true`, a HelmRelease without instances runs its hooks on all stages at once.

@@ -7,7 +7,7 @@ use kogge_api::{
     Condition, ConditionStatus, ObjectMeta, condition, find_condition,
     flux::{
         Applied, ClusterLabels, HealthCheckExpr, Instance, Inventory, InventoryEntry, OpenRequest,
-        StageRun,
+        StageRun, Switch,
     },
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
 };
@@ -79,6 +79,7 @@ pub struct OwnerStatus {
     pub open_request: Option<OpenRequest>,
     pub last_handled_reconcile_at: String,
     pub stage: Option<StageRun>,
+    pub switch: Option<Switch>,
     /// The newest is the first.
     pub history: Vec<ReleaseVersion>,
 }

@@ -14,6 +14,8 @@ pub enum Request<O = Value> {
     Files(Files<O>),
     Revision(Revision),
     Approval(Approval),
+    /// The switch of a Kustomization or a HelmRelease from templates to instances.
+    Switch(ObjectKey),
     /// The end of the hub's recovery.
     Recovery,
     /// The loss of the clusters that these terms select, such as `region=eu`.

@@ -156,6 +156,7 @@ pub(crate) fn summary(plan: &Plan) -> String {
         (due(Action::Change), "to change"),
         (due(Action::Delete), "to delete"),
         (due(Action::Release), "to release"),
+        (due(Action::TakeOver), "to take over"),
         (number(&|it| it.suspended), "suspended"),
     ];
     let counts: Vec<_> = counts
@@ -229,6 +230,7 @@ fn change(change: &Change) -> Vec<String> {
         Action::Change => "~ change",
         Action::Delete => "- delete",
         Action::Release => "= release",
+        Action::TakeOver => "= take over",
     };
     let mut head = format!("{action} {}", change.object);
     if let Some(replicas) = change.replicas.and_then(|it| usize::try_from(it).ok()) {

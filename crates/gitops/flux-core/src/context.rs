@@ -71,6 +71,22 @@ pub struct Delivery {
     pub is_undone: bool,
 }
 
+/// An object of the hub on one cluster.
+pub struct Placed {
+    /// The templates that need it there. It is among them if a policy selects it.
+    pub needed_by: Vec<ObjectKey>,
+    /// The cluster has applied the version that it should have.
+    pub is_applied: bool,
+}
+
+/// The user's rollout of a template or a parent.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct InRollout {
+    pub rollout: ObjectKey,
+    /// All clusters have its newest revision.
+    pub is_complete: bool,
+}
+
 /// The versions of parents and of their sources that a plan renders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Versions {
@@ -134,6 +150,14 @@ pub trait Fleet: Send + Sync {
 
     /// The agent's answer to [`Self::watch`].
     fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight;
+
+    /// By cluster.
+    fn placed(&self, key: &ObjectKey) -> BTreeMap<String, Placed>;
+
+    /// The objects that clusters get because of a template: itself, its namespace and its dependencies.
+    fn placed_for(&self, template: &ObjectKey) -> BTreeSet<ObjectKey>;
+
+    fn rollout_of(&self, object: &Value) -> Option<InRollout>;
 
     /// The reachable clusters that still run an object.
     fn running_on(&self, key: &ObjectKey) -> Vec<String>;

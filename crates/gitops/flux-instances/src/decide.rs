@@ -183,7 +183,7 @@ fn is_data(seen: &Observed<'_>, cluster: &str, key: &ObjectKey) -> bool {
         || (is_held || !is_whole) && may_be_data(key)
 }
 
-fn refusal(policy: &Policy) -> Option<String> {
+pub(super) fn refusal(policy: &Policy) -> Option<String> {
     let fields = instances::unsupported(&policy.spec);
     let missing = &policy.spec.missing_overrides;
     if fields.is_empty() {

@@ -5,7 +5,8 @@
 //! in the result of an instance become further instances.
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
-//! `deletion`, `children` (the result of an instance), `departed` (clusters that have left), `triggers` with `pace`.
+//! `deletion`, `children` (the result of an instance), `departed` (clusters that have left), `triggers` with `pace`,
+//! `switch` (from templates to instances).
 
 pub mod children;
 mod decide;
@@ -15,6 +16,7 @@ mod manifest;
 mod pace;
 mod parent;
 mod status;
+pub mod switch;
 mod triggers;
 pub mod variants;
 mod write;

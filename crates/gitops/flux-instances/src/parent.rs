@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{Condition, Kind, condition, flux::INSTANCE_PRESERVED, set_condition};
+use kogge_api::{Condition, Kind, Message, condition, flux::INSTANCE_PRESERVED, set_condition};
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
 use kogge_flux_core::{
@@ -39,7 +39,7 @@ use super::{
     decide::{Dropped, Observed, Plan, decide},
     departed::delete,
     pace::Pace,
-    status,
+    status, switch,
     triggers::{self, Targets},
 };
 
@@ -118,6 +118,9 @@ impl Parents {
         };
         if Place::of(&object) != Place::Hub && !has_instances(&object) {
             return Ok(None);
+        }
+        if let Some(again) = Box::pin(self.switch(&object)).await? {
+            return Ok(Some(again));
         }
         let instances = self.instances(key);
         locks::lock(&self.pace).count(key, instances.len());
@@ -342,14 +345,11 @@ impl Parents {
         let mut conditions = owner.status.conditions.clone();
         conditions.retain(|it| it.kind != condition::INSTANCES);
         if is_asked {
-            let message = format!(
-                "it gets no instances, since its objects are templates on the hub, and would be \
-                 deleted and installed again; to do that, delete this {} and create it again",
-                key.kind
-            );
+            let message = Message::from("it has no instances, since its objects run as templates")
+                .to("hand them over", switch::command(key));
             let refusal = Condition::new(condition::INSTANCES, false, RUNS_FOR_FLEET, &message);
             set_condition(&mut conditions, refusal, (self.hub.now)());
-            self.hub.events.record(Event::about(stored, true, RUNS_FOR_FLEET, message));
+            self.hub.events.record(Event::about(stored, true, RUNS_FOR_FLEET, message.text));
         }
         let status = json!({"conditions": conditions});
         if let Some(written) = self.hub.patch_status(&self.kind.api_version(), key, &status).await?

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::decide::Plan;
 
-const BY_POLICY: &str = "ByPolicy";
+pub(super) const BY_POLICY: &str = "ByPolicy";
 
 /// The characters of an instance's message that its parent quotes.
 const MAX_QUOTED: usize = 500;
@@ -48,6 +48,11 @@ pub(super) fn of(parent: &Owner, plan: &Plan, instances: &Instances, now: Timest
     let mut status = json!({"observedGeneration": generation, "conditions": conditions});
     if let Some(request) = parent.status.open_request.as_ref().filter(|_| parent.is_deleting()) {
         status["openRequest"] = json!(request);
+    }
+    if let Some(switch) = &parent.status.switch
+        && instances.values().all(|it| stored(it).is_none())
+    {
+        status["switch"] = json!(switch);
     }
     if let Some(request) = parent.annotation(REQUESTED_AT) {
         status["lastHandledReconcileAt"] = request.into();

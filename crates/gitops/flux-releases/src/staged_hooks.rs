@@ -5,12 +5,13 @@
 
 use kogge_api::{Condition, Message, condition::HOOKS_STAGED, flux::HelmRelease, reason};
 use kogge_flux_core::context::{Context, LaterStage};
+use kogge_flux_instances::switch;
 use kogge_model::{ObjectKey, command, well_known::UNSTAGED_HOOKS};
 use kogge_placement::audit::fits_any;
 use kogge_release::{Action, Obstacle, Stored, Target, hooks::runs_at};
 use serde_json::Value;
 
-use super::{Subject, hooks::in_namespace};
+use super::{Subject, hooks::in_namespace, key_of};
 
 /// The part of a render that decides on the hold.
 #[derive(Clone, Default)]
@@ -90,8 +91,15 @@ impl HookRun {
             release.metadata.namespace,
             UNSTAGED_HOOKS
         );
+        let key = key_of(&release.metadata.namespace, &release.metadata.name);
+        let instances = if release.status.history.is_empty() {
+            "let a policy name this HelmRelease, which gives it an instance for each cluster"
+                .to_owned()
+        } else {
+            format!("switch it to instances with `{}`", switch::command(&key))
+        };
         let message = Message::from(cause)
-            .advice("to run hooks stage by stage, give it an instance for each cluster")
+            .advice(&format!("to run hooks stage by stage, {instances}"))
             .to("run them on all clusters at once", accept);
         Some(message)
     }

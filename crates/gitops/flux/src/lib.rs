@@ -23,12 +23,17 @@ use kogge_flux_sources::{
 pub use self::{generator::GeneratorController, notification::Webhooks};
 pub use kogge_flux_core::{
     artifacts::git::Git,
-    context::{Context, Copies, Delivery, Fleet, LaterStage, Staged, StagedObjects, Versions},
+    context::{
+        Context, Copies, Delivery, Fleet, InRollout, LaterStage, Placed, Staged, StagedObjects,
+        Versions,
+    },
     live::LiveController,
     stages,
     upgrade::stop_mark,
 };
-pub use kogge_flux_instances::{ALLOW_NO_CLUSTERS, for_cluster, variants::is_other_branch};
+pub use kogge_flux_instances::{
+    ALLOW_NO_CLUSTERS, for_cluster, switch::runs_as_templates_did, variants::is_other_branch,
+};
 pub use kogge_flux_kustomizations::{
     GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
 };

@@ -1,6 +1,9 @@
 //! Answers the questions that the controllers of Flux have about the fleet.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use futures::future::BoxFuture;
 use kogge_agent::link::{Outcome, Report};
@@ -10,7 +13,7 @@ use kogge_api::{
     rollout::Phase,
 };
 use kogge_client::Client;
-use kogge_flux::{Copies, Delivery, Fleet, LaterStage, Staged, StagedObjects};
+use kogge_flux::{Copies, Delivery, Fleet, InRollout, LaterStage, Placed, Staged, StagedObjects};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
@@ -250,6 +253,32 @@ impl Fleet for FluxFleet {
             return Sight::ClusterNotReady;
         }
         self.reports.sight(cluster, instance)
+    }
+
+    fn placed(&self, key: &ObjectKey) -> BTreeMap<String, Placed> {
+        let works = &self.hub.works;
+        let on = |cluster: &Cluster| {
+            let name = &cluster.name;
+            let work = works.get(name, key)?;
+            let report = self.reports.object_on(key, name).filter(|it| it.hash == work.hash);
+            let is_applied = !work.handling.suspended
+                && report.is_some_and(|it| it.outcome == Some(Outcome::Applied));
+            Some((name.clone(), Placed { needed_by: works.templates(name, key), is_applied }))
+        };
+        self.policies.clusters().iter().filter_map(on).collect()
+    }
+
+    fn placed_for(&self, template: &ObjectKey) -> BTreeSet<ObjectKey> {
+        self.hub.works.objects_of(template)
+    }
+
+    fn rollout_of(&self, object: &Value) -> Option<InRollout> {
+        let found = self.hub.rollouts.of(&ObjectKey::of(object), Some(object));
+        let rollout = found.filter(|it| !it.is_for_windows())?;
+        let status = &rollout.status;
+        let is_complete =
+            status.phase == Phase::Complete && status.stages.iter().all(|it| it.waiting.is_empty());
+        Some(InRollout { rollout: rollout.key.clone(), is_complete })
     }
 
     fn running_on(&self, key: &ObjectKey) -> Vec<String> {

@@ -36,6 +36,7 @@ pub mod replace;
 pub mod restore;
 pub mod rollout;
 pub mod sim;
+pub mod switch;
 pub mod token;
 pub mod trust;
 pub mod unjoin;

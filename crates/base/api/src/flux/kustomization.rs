@@ -121,6 +121,9 @@ pub struct KustomizationStatus {
     /// Commit or request that is not carried out yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_request: Option<crate::flux::OpenRequest>,
+    /// Switch from templates to instances, until the first instance exists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switch: Option<crate::flux::Switch>,
     /// Earlier reconciles.
     ///
     /// The attempted revisions, newest first.

@@ -67,3 +67,33 @@ pub struct StageRun {
     /// Revisions of the artifacts that the run has read.
     pub sources: String,
 }
+
+/// A switch from templates to instances.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Switch {
+    /// Step that runs now.
+    pub phase: SwitchPhase,
+    /// Time of the request.
+    pub start_time: Timestamp,
+    /// Templates whose copies pass to the instances.
+    #[schema(each("Id as in the inventory."))]
+    pub objects: Vec<String>,
+    /// Clusters that have copies.
+    #[schema(each("Name of a cluster."))]
+    pub clusters: Vec<String>,
+    /// Hash of the spec and the source of the templates. Empty if an instance differs from them.
+    pub inputs: String,
+}
+
+/// The steps of a switch, in their order.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, HasSchema,
+)]
+pub enum SwitchPhase {
+    #[default]
+    Marking,
+    Claiming,
+    Releasing,
+    Done,
+}

@@ -14,6 +14,7 @@ use kogge_agent::link::Propagation;
 use kogge_api::{
     Condition, condition, find_condition,
     fleet::Cluster,
+    flux::SwitchPhase,
     work::{BindingSpec, ResourceBinding},
 };
 use kogge_engine::{
@@ -23,6 +24,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks};
+use kogge_owners::switch;
 use kogge_state::{
     HubState,
     context::Shared,
@@ -37,6 +39,7 @@ use kogge_state::{
     templates::{self, namespace_of},
     wide::WideTurn,
     works::{
+        DesiredObjects,
         desired::{desired_after_deletion, is_claim},
         staged::Rendered,
     },
@@ -234,8 +237,9 @@ impl Controller for WorksController {
         if is_rollout(&change.key.group, &change.key.kind) {
             return vec![change.key.clone()];
         }
-        if change.is_status_only() {
-            return Vec::new();
+        let switched = switch::affected_keys(change);
+        if change.is_status_only() || !switched.is_empty() {
+            return switched;
         }
         if bindings::is_binding(&change.key) {
             let templates = change.templates();
@@ -295,6 +299,12 @@ impl Controller for WorksController {
         if is_doomed && self.hub.works.has_desired_objects(key) {
             return Ok(None);
         }
+        let switch = template.as_ref().and_then(|it| switch::phase(&self.hub.cache, it));
+        if switch == Some(SwitchPhase::Releasing) {
+            let nothing = DesiredObjects { preserved: true, ..DesiredObjects::default() };
+            self.hub.works.set(key, nothing, None);
+            return Ok(None);
+        }
         let unparsed = self.hub.cache.stored_binding(key);
         let stored = unparsed.as_ref().and_then(Object::read::<ResourceBinding>);
         // Without a binding the clusters would lose the template. Placement writes this one again.
@@ -321,6 +331,9 @@ impl Controller for WorksController {
                 return Ok(Some(followers::CHECK));
             }
             add_surplus(binding);
+            if switch.is_some() {
+                binding.preserve_resources_on_deletion = Some(true);
+            }
         }
         let places_dependencies = binding.as_ref().is_some_and(|it| it.propagate_deps);
         let needy = template.as_ref().filter(|_| places_dependencies);

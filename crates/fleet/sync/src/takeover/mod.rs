@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 use crate::{
     fields::{self, Entry, Path, entries, show},
     marks::{ARGO_OPTIONS, HELM_POLICY},
-    ownership::{HELM_MANAGER, KUSTOMIZATION_MANAGER},
+    ownership::{HELM_MANAGER, KUSTOMIZATION_MANAGER, own_entry},
     pod::runs_once,
 };
 
@@ -128,11 +128,33 @@ pub fn plan(live: &Value, taker: &Taker<'_>) -> Option<Takeover> {
         return None;
     }
     remaining.insert(0, own);
-    let patch = json!([
+    Some(Takeover { patch: replace_owners(live, &remaining), from })
+}
+
+/// The JSON patch after which `manager` owns the fields that the agent has applied, beside the agent. Without
+/// it they would have no owner after the agent's release, and would stay when they leave Git. `None` if
+/// nothing is left to share. The metadata of `live` is enough.
+pub fn share_with(live: &Value, manager: &str) -> Option<Value> {
+    let applied = own_entry(live).filter(|_| !is_exempt(&ObjectKey::of(live)))?;
+    let (_, shared) = split(applied.fields);
+    let mut all = items(live, "/metadata/managedFields").to_vec();
+    let is_own = |it: &Value| {
+        it["manager"] == manager && it["operation"] == "Apply" && it["subresource"].is_null()
+    };
+    let at = all.iter().position(is_own).unwrap_or_else(|| {
+        all.push(new_entry(live, manager));
+        all.len() - 1
+    });
+    let before = all[at].clone();
+    unite(&mut all[at]["fieldsV1"], &shared?);
+    (all[at] != before).then(|| replace_owners(live, &all))
+}
+
+fn replace_owners(live: &Value, entries: &[Value]) -> Value {
+    json!([
         {"op": "replace", "path": "/metadata/resourceVersion", "value": object::resource_version(live)},
-        {"op": "replace", "path": "/metadata/managedFields", "value": remaining},
-    ]);
-    Some(Takeover { patch, from })
+        {"op": "replace", "path": "/metadata/managedFields", "value": entries},
+    ])
 }
 
 fn new_entry(live: &Value, manager: &str) -> Value {

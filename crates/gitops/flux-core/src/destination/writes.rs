@@ -25,7 +25,8 @@ use crate::{leaving::yields, reader::Reader};
 pub type Deleted<'a> = &'a (dyn Fn(&ObjectKey) -> bool + Sync);
 
 impl Destination {
-    fn manager(&self) -> &'static str {
+    /// The field manager of the owner's objects.
+    pub fn manager(&self) -> &'static str {
         if KUSTOMIZATION.matches(&self.owner) { KUSTOMIZATION_MANAGER } else { HELM_MANAGER }
     }
 

@@ -25,6 +25,7 @@ use kogge_model::{
     object::{self, items, text},
     well_known::{
         APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
+        SWITCH_TO_INSTANCES,
     },
 };
 use kogge_owners::{
@@ -55,7 +56,8 @@ pub const REQUESTS: [&str; 3] =
     [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
 
 /// The labels and annotations that only concern a parent itself.
-const OWN: [&str; 7] = [
+const OWN: [&str; 8] = [
+    SWITCH_TO_INSTANCES,
     KUSTOMIZATION_NAME,
     KUSTOMIZATION_NAMESPACE,
     LAST_APPLIED,

@@ -6,7 +6,7 @@
 //! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
 //! file pairs the results, with `fates` for those that stay. `commits` lists the commits between two revisions of a rollout. `recovery`
 //! compares the hub's version with the clusters instead, with `removals` for the deletions.
-//! `commit_effect` tells a rollout whether a commit is a revision.
+//! `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the instances that replace templates.
 
 pub mod commit_effect;
 mod commits;
@@ -15,6 +15,7 @@ mod recovery;
 mod releases;
 mod removals;
 mod side;
+pub mod switch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

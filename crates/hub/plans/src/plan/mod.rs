@@ -6,7 +6,7 @@
 //! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
 //! renders it, with `charts`. `compare`, `live`, `stages` and `remarks` describe the result, as far as
 //! `reader` allows, and without the releases in `waiting`. `loss` needs no copy, since it calls only the planners. `recovery` compares a
-//! restored hub with its clusters.
+//! restored hub with its clusters, and `switch` the copies of templates with the instances that replace them.
 
 mod approval;
 mod charts;
@@ -19,6 +19,7 @@ mod reader;
 mod recovery;
 mod remarks;
 mod stages;
+mod switch;
 mod waiting;
 
 use std::{collections::BTreeMap, io, time::Duration};
@@ -100,6 +101,11 @@ async fn run(
     if matches!(request, Request::Loss(_) | Request::Drain(_) | Request::Resilience) {
         return loss::plan(live, user, &request).await;
     }
+    if let Request::Switch(owner) = &request {
+        let reader = Reader { live: live.clone(), copy: live.clone(), user: user.clone() };
+        let [git, _] = git;
+        return switch::plan(&reader, &runtime, git, owner).await;
+    }
     let mut sandbox = Sandbox::copy(live).await?;
     let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
     let mut placer = Placer::new(&sandbox);
@@ -127,7 +133,7 @@ async fn run(
         Request::Approval(it) => {
             approval::approve(&reader, &mut sandbox, &mut placer, &it, &mut plan).await?;
         }
-        Request::Loss(_) | Request::Drain(_) | Request::Resilience => {}
+        Request::Loss(_) | Request::Drain(_) | Request::Resilience | Request::Switch(_) => {}
         Request::Recovery => {
             let [live_git, _] = git;
             recovery::describe(&reader, &runtime, live_git, &mut sandbox, &mut plan).await?;

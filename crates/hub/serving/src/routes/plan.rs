@@ -133,7 +133,9 @@ fn check_sizes(request: &Request<RawObject>) -> Result<(), Refusal> {
         Request::Files(it) => (it.manifests.len(), it.manifests.as_slice()),
         Request::Approval(it) => (it.objects.len(), &[][..]),
         Request::Loss(terms) | Request::Drain(terms) => (terms.len(), &[][..]),
-        Request::Revision(_) | Request::Recovery | Request::Resilience => return Ok(()),
+        Request::Revision(_) | Request::Switch(_) | Request::Recovery | Request::Resilience => {
+            return Ok(());
+        }
     };
     if count > MOST_OBJECTS {
         return too_large(format!("the plan has {count} objects, and the limit is {MOST_OBJECTS}"));

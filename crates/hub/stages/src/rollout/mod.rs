@@ -45,6 +45,7 @@ use kogge_engine::{
 };
 use kogge_flux::Git;
 use kogge_model::{ObjectKey, Resource, locks, well_known::SYSTEM_NAMESPACE};
+use kogge_owners::switch;
 use kogge_placement::Cluster;
 use kogge_state::{
     HubState,
@@ -253,7 +254,8 @@ impl Controller for RolloutController {
         let mut all = self.hub.rollouts.all();
         all.retain(|it| !it.is_for_windows());
         // A parent may read a source of another namespace.
-        let concerns_parents = !all.is_empty() && kogge_flux::stages::is_input(change);
+        let concerns_parents = !all.is_empty()
+            && (kogge_flux::stages::is_input(change) || !switch::affected_keys(change).is_empty());
         let concerns_templates = is_input && (!change.is_status_only() || is_complete());
         if !concerns_parents && !concerns_templates {
             return Vec::new();

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_engine::cache::Object;
-use kogge_flux::stages;
+use kogge_flux::{runs_as_templates_did, stages};
 use kogge_model::{ObjectKey, object, text::first_lines, well_known::UNSTAGED_HOOKS};
+use kogge_owners::switch;
 use kogge_placement::overrides::OverridePolicy;
 use kogge_state::{
     interpreters, overrides, policies,
@@ -22,6 +23,7 @@ use super::{
     RolloutController,
     observed::{MAX_LISTED_CHANGES, Presence},
 };
+use crate::fleet::FluxFleet;
 
 impl RolloutController {
     pub(super) fn snapshot(&self, rollout: &Rollout) -> Revision {
@@ -35,7 +37,10 @@ impl RolloutController {
             version.sources = stages::sources(cache, &parent);
             version.is_new = match newest.and_then(|it| it.objects.get(&key)) {
                 Some(known) => known.is_new,
-                None => stages::instances(cache, &key).is_empty(),
+                None => {
+                    stages::instances(cache, &key).is_empty()
+                        && !runs_as_templates_did(&FluxFleet::of(&self.state()), cache, &parent)
+                }
             };
             objects.insert(key, version);
             policies.extend(self.overrides_of(&parent));
@@ -136,6 +141,9 @@ impl RolloutController {
             let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {
                 continue;
             };
+            if switch::is_released(cache, &template) {
+                continue;
+            }
             let found = || self.hub.rollouts.of(&key, Some(&template));
             let place = owner_of(&template).map(|owner| (owner, key.namespace.clone()));
             let is_first_job = || {

@@ -54,6 +54,9 @@ pub struct HelmReleaseStatus {
     /// Commit or request that is not carried out yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_request: Option<crate::flux::OpenRequest>,
+    /// Switch from templates to instances, until the first instance exists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switch: Option<crate::flux::Switch>,
     /// Hash of the objects of Flux's kinds that the chart of an instance has.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_flux_objects_digest: String,

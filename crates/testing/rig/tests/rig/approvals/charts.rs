@@ -52,11 +52,16 @@ struct Fleet {
 impl Fleet {
     /// Both clusters run the tag 1. `more` has further fields of the HelmRelease's spec.
     fn or_skip(way: Way, more: &str) -> Option<Self> {
+        Self::with_or_skip(way, more, HOOKS)
+    }
+
+    /// `objects` is the chart's template beside that of `web`.
+    fn with_or_skip(way: Way, more: &str, objects: &str) -> Option<Self> {
         helm_or_skip()?;
         let repository = Repository::with(&[
             ("chart/Chart.yaml", "{apiVersion: v2, name: chart, version: 1.0.0}"),
             ("chart/templates/web.yaml", WEB),
-            ("chart/templates/hooks.yaml", HOOKS),
+            ("chart/templates/more.yaml", objects),
         ]);
         let host = Host::start(host::Way::Helm);
         let hub = host.hub();
@@ -261,4 +266,87 @@ fn plan_names_a_changed_hook_and_invents_no_defaults() {
     assert!(!hooked.contains("job.batch/pre-delete"), "{hooked}");
     let tagged = plan(json!({"tag": "2"}));
     assert!(tagged.contains("web:2") && !tagged.contains("(none)"), "{tagged}");
+}
+
+/// The hook and the chart each generate a password. Only the chart's own outlasts an upgrade.
+const PASSWORDS: &str = r#"{{- $old := lookup "v1" "Secret" .Release.Namespace "db" }}
+apiVersion: v1
+kind: Secret
+metadata: {name: db}
+data: {password: {{ dig "data" "password" (randAlphaNum 16 | b64enc) $old }}}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: root, annotations: {helm.sh/hook: pre-install}}
+stringData: {password: {{ randAlphaNum 16 | quote }}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      containers: [{name: db, image: db}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {name: migrate, annotations: {helm.sh/hook: 'pre-install,pre-upgrade'}}
+spec:
+  template:
+    metadata: {annotations: {kogge.dev/sim-duration: 1s}}
+    spec: {restartPolicy: Never, containers: [{name: job, image: 'job:{{ .Values.tag }}'}]}
+"#;
+
+const SWITCH: &str = "switch helmrelease/app -n kogge-system";
+const MIGRATION: &str = "job migrate -o jsonpath={.spec.template.spec.containers[0].image}";
+
+impl Fleet {
+    fn passwords(&self) -> [String; 2] {
+        self.on_clusters("secrets db root -o jsonpath={.items[*].data.password}")
+    }
+
+    fn uids(&self, kind: &str) -> [String; 2] {
+        self.on_clusters(&format!("{kind} -o jsonpath={{.items[*].metadata.uid}}"))
+    }
+}
+
+#[test]
+fn switch_runs_no_hook_restarts_no_pod_and_keeps_the_passwords() {
+    let Some(fleet) = Fleet::with_or_skip(Way::Templates, "", PASSWORDS) else { return };
+    fleet.add_stages("");
+    let state = || [fleet.passwords(), fleet.uids("pods"), fleet.uids("jobs"), fleet.uids("pvc")];
+    let before = state();
+    let printed = fleet.hub.kogge(SWITCH).ok();
+    assert!(
+        printed.contains("12 to take over.") && printed.ends_with("2 of 2 clusters\n"),
+        "{printed}"
+    );
+    fleet.host.pass(15);
+    assert_eq!(state(), before);
+    assert_eq!(fleet.hub.get("secrets -A -l owner=helm -o name"), "");
+}
+
+#[test]
+fn switch_ends_the_hold_of_a_hook_and_the_migration_waits_for_its_stage() {
+    let Some(fleet) = Fleet::with_or_skip(Way::Templates, "", PASSWORDS) else { return };
+    fleet.add_stages("");
+    let state = || [fleet.passwords(), fleet.uids("pvc")];
+    let before = state();
+    fleet.set(&json!({"tag": "2"}));
+    fleet.shows_release(&format!("kogge {SWITCH}"));
+    fleet.hub.kogge(SWITCH).ok();
+    fleet.reports(WAITS);
+    assert_eq!(fleet.on_clusters(MIGRATION), ["job:2", "job:1"]);
+    let preview = fleet.hub.kogge("rollout approve all --cluster-wide").ok();
+    assert!(preview.contains("Hooks that will run"), "{preview}");
+    fleet.host.cluster(1).shows("get deploy web -o wide", "web:2");
+    assert_eq!(state(), before);
 }

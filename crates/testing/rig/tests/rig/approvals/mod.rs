@@ -5,6 +5,7 @@ mod previews;
 mod removals;
 mod revisions;
 mod secrets;
+mod switch;
 
 use kogge_api::rollout::{RolloutRequest, RolloutStatus};
 use kogge_testkit::Api;

@@ -62,6 +62,10 @@ pub struct Version {
     pub has_binding: bool,
     /// No cluster had it when it entered the rollout. So older revisions may delete it.
     pub is_new: bool,
+    /// This Job had reached some of its clusters when it entered the rollout, as after a restore of the hub. It
+    /// passes the stages like a new one, but no older revision deletes it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_underway: bool,
     /// The hub deletes this Job some time after its end, which is no change of the release.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub expires: bool,
@@ -131,6 +135,11 @@ impl Version {
         }
     }
 
+    /// Whether some cluster will get the object for the first time.
+    pub fn needs_stages(&self) -> bool {
+        self.is_new || self.is_underway
+    }
+
     pub fn has_replicas(&self) -> bool {
         self.replicas.is_some()
     }
@@ -181,7 +190,7 @@ impl Revision {
         let keys = || self.objects.keys().chain(older.objects.keys());
         let is_untouched = |key| match (older.objects.get(key), self.objects.get(key)) {
             (Some(_), Some(_)) => self.has_same(older, key),
-            (None, Some(now)) => !now.is_new,
+            (None, Some(now)) => !now.needs_stages(),
             (before, None) => exists(key) || before.is_some_and(|it| it.expires),
         };
         self.templates().ne(older.templates()) && keys().all(is_untouched)
@@ -207,7 +216,7 @@ impl Revision {
     /// Whether a Job that clusters already have enters the rollout, as all do at an upgrade of kogge.
     pub fn adds_running_job(&self, older: &Self) -> bool {
         let enters = |key| !older.objects.contains_key(key);
-        self.objects.iter().any(|(key, it)| runs_once(key) && !it.is_new && enters(key))
+        self.objects.iter().any(|(key, it)| runs_once(key) && !it.needs_stages() && enters(key))
     }
 
     /// Returns the objects and policies that differ: `added`, `changed` or `removed`.
@@ -216,7 +225,7 @@ impl Revision {
         for (now, before) in [(&self.objects, &older.objects), (&self.policies, &older.policies)] {
             changes.extend(now.iter().filter_map(|(key, version)| match before.get(key) {
                 Some(old) => old.differs_from(version).then_some((key, "changed")),
-                None => (version.is_new || !runs_once(key)).then_some((key, "added")),
+                None => (version.needs_stages() || !runs_once(key)).then_some((key, "added")),
             }));
             let removed = before.iter().filter(|(key, it)| !now.contains_key(key) && !it.expires);
             changes.extend(removed.map(|(key, _)| (key, "removed")));

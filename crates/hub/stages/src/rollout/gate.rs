@@ -270,7 +270,7 @@ fn starts_job(rollout: &Rollout, newest: &Revision, key: &ObjectKey) -> bool {
     let stable = rollout.revision(rollout.status.stable_revision);
     newest.objects.get(key).is_some_and(|job| match stable.and_then(|it| it.objects.get(key)) {
         Some(earlier) => earlier.differs_from(job),
-        None => job.is_new,
+        None => job.needs_stages(),
     })
 }
 

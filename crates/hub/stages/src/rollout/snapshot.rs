@@ -13,6 +13,7 @@ use kogge_state::{
     rollouts::{
         Rollout, may_be_in_stages,
         revision::{Revision, Version, owner_of},
+        storage,
     },
     templates,
 };
@@ -62,6 +63,10 @@ impl RolloutController {
             version.is_new = match newest.and_then(|it| it.objects.get(key)) {
                 Some(known) => known.is_new,
                 None => binding.is_some_and(|it| !self.has_copies(key, &it)),
+            };
+            version.is_underway = match newest.and_then(|it| it.objects.get(key)) {
+                Some(known) => known.is_underway,
+                None => !version.is_new && self.is_job_underway(rollout, &stored),
             };
             objects.insert(key.clone(), version);
             policies.extend(self.overrides_of(&stored));
@@ -175,6 +180,22 @@ impl RolloutController {
         let any_reported =
             |it: ResourceBinding| it.status.aggregated_status.iter().any(is_reported);
         !self.reports.object(key).is_empty() || binding.read().is_none_or(any_reported)
+    }
+
+    /// Whether a Job is younger than the stable revision, and has yet to start on one of its clusters.
+    fn is_job_underway(&self, rollout: &Rollout, template: &Value) -> bool {
+        let cache = &self.hub.cache;
+        let key = ObjectKey::of(template);
+        let created = object::text(template, "/metadata/creationTimestamp").parse().ok();
+        let began = storage::created_at(cache, &rollout.key, rollout.status.stable_revision);
+        let has_started = |cluster: &str| {
+            self.reports.object_on(&key, cluster).is_some_and(|it| it.status.is_some())
+        };
+        runs_once(&key)
+            && began.is_some_and(|it| Some(it) < created)
+            && cache
+                .binding(&key)
+                .is_some_and(|it| it.spec.clusters.iter().any(|on| !has_started(&on.name)))
     }
 
     /// The override policies that may change an object.

@@ -3,8 +3,8 @@
 use kogge_api::rollout::RolloutRequest::{Approve, Undo};
 use kogge_rig::instances::{claim, config_map, freeze};
 
-use super::{ALL, WAITS, ask, start_with_approval};
-use crate::going_back::{both_ways, reports, web};
+use super::{ALL, WAITS, ask, migration, start_with_approval};
+use crate::going_back::{Way, both_ways, reports, web};
 
 #[test]
 fn preview_of_a_retry_shows_the_retried_change() {
@@ -56,4 +56,29 @@ fn status_names_the_commit_that_each_cluster_runs() {
         assert!(row("canary").ends_with(&format!("{third} next")), "{shown}");
         assert!(row("production").ends_with(&format!("{second} next")), "{shown}");
     });
+}
+
+#[test]
+fn migration_that_a_restored_hub_finds_on_the_canary_is_judged_and_previewed() {
+    for exit_code in [1, 0] {
+        let play = || {
+            let mut shop = start_with_approval(Way::Templates);
+            let backup = shop.rig.copy_store();
+            shop.commit("app", &(web("2") + &migration("migrate", exit_code)));
+            shop.cluster.shows("get jobs", "migrate");
+            let job = shop.uid("job migrate");
+            shop.rig.recover(backup);
+            shop.rig.pass_seconds(30);
+            shop.hub.kogge("identity recovered").ok();
+            shop.rig.pass_seconds(30);
+            reports(&shop, if exit_code == 0 { WAITS } else { "stage canary has failed" });
+            assert_eq!(shop.uid("job migrate"), job);
+            if exit_code == 0 {
+                let preview = shop.hub.kogge("rollout approve all --cluster-wide --dry-run").ok();
+                assert!(preview.contains("+ create job.batch/migrate"), "{preview}");
+            }
+        };
+        // Each rig needs its own thread.
+        std::thread::scope(|scope| scope.spawn(play).join().unwrap());
+    }
 }

@@ -38,6 +38,14 @@ use super::{compare::fields, reader::Reader};
 
 const CONCURRENCY: usize = 16;
 const TIMEOUT: Duration = Duration::from_secs(20);
+const SEARCH_TIME: Duration = Duration::from_secs(3);
+
+struct Found {
+    /// The objects that the agent has applied.
+    objects: Objects,
+    /// The desired objects that somebody else has made. The agent reports a conflict for them.
+    foreign: BTreeSet<ObjectKey>,
+}
 
 type Objects = BTreeMap<ObjectKey, Value>;
 
@@ -51,14 +59,25 @@ pub(super) async fn describe(
 ) -> BTreeMap<String, BTreeSet<ObjectKey>> {
     let mut compared = BTreeMap::new();
     let reads = works.into_iter().map(|(name, works)| {
-        let task = runtime.spawn(read(reader.live.hub.clone(), reader.user.clone(), name.clone()));
+        let task = runtime.spawn(read(
+            reader.live.hub.clone(),
+            reader.user.clone(),
+            name.clone(),
+            works.clone(),
+        ));
         async move { (name, works, task.await.unwrap_or_else(|it| Err(it.to_string()))) }
     });
     let mut reads = stream::iter(reads).buffered(CONCURRENCY);
     while let Some((name, works, found)) = reads.next().await {
         match found {
-            Ok(objects) => {
+            Ok(Found { objects, foreign }) => {
                 compared.insert(name.clone(), objects.keys().cloned().collect());
+                let mut works = works;
+                works.retain(|it| !foreign.contains(&it.key));
+                let conflict =
+                    format!("it exists on {name} with another owner, and stays as it is");
+                let visible = foreign.iter().filter(|it| reader.sees_placement(it));
+                plan.warnings.extend(visible.map(|it| Remark::new(it, &conflict)));
                 compare(reader, &name, &works, objects, plan);
             }
             Err(why) => {
@@ -71,7 +90,12 @@ pub(super) async fn describe(
 }
 
 /// An agent that dials the hub lends it no rights for this, so the hub reads there as the caller.
-async fn read(hub: Shared, user: User, name: String) -> Result<Objects, String> {
+async fn read(
+    hub: Shared,
+    user: User,
+    name: String,
+    works: Vec<Arc<Work>>,
+) -> Result<Found, String> {
     let api = hub.apis.get(&name).ok_or("it has left the fleet")?;
     api.connected().await.map_err(|it| it.message)?;
     let cluster: Option<Cluster> = hub.cache.read(&cluster_key(&name));
@@ -90,10 +114,30 @@ async fn read(hub: Shared, user: User, name: String) -> Result<Objects, String> 
         Ok(Ok(mut objects)) => {
             // The imports of a cluster set follow the exports, and no template.
             objects.retain(|_, it| !is_in_set || !is_imported(it));
-            Ok(objects)
+            let missing =
+                works.iter().filter(|it| it.mode == Mode::Abort && !objects.contains_key(&it.key));
+            let foreign = existing(&client, missing.map(|it| it.key.clone()).collect()).await;
+            Ok(Found { objects, foreign })
         }
         Err(_) => Err(format!("it did not answer within {} s", TIMEOUT.as_secs())),
     }
+}
+
+/// Those of these objects that the cluster has. An empty cluster lacks thousands, so the search has a time limit.
+async fn existing(client: &Client, keys: Vec<ObjectKey>) -> BTreeSet<ObjectKey> {
+    let mut found = BTreeSet::new();
+    let search = async {
+        for key in keys {
+            if let Ok(resource) = client.resource_of_kind(&key.group, &key.kind).await
+                && client.get_metadata(&resource, &key.namespace, &key.name).await.is_ok()
+            {
+                found.insert(key);
+            }
+        }
+    };
+    // The plan shows the objects after the limit as new ones.
+    let _ = timeout(SEARCH_TIME, search).await;
+    found
 }
 
 async fn applied_objects(client: &Client) -> Result<Objects, kogge_client::Error> {

@@ -1,18 +1,20 @@
 //! The prediction of a loss equals the outcome when those clusters are killed, on seeded fleets.
+//! So does the plan of a drain.
 
-use std::{collections::BTreeMap, env};
+use std::{collections::BTreeMap, env, ops::Range};
 
 use kogge_api::kind::{AUTOSCALER, BINDING, NODE_GROUP};
 use kogge_model::{
     ObjectKey, object,
     well_known::{APPROVE_FAILOVER, DEAD_AFTER},
 };
-use kogge_plan::{Impact, Loss, Move, Request};
+use kogge_plan::{Impact, Loss, Move, Request, maintenance::Step};
 use kogge_rig::{Dice, Rig};
 use serde_json::{Value, json};
 
 use crate::{
     capacity::{deployment, simulated},
+    maintenance::{DRAIN, take},
     objects::{NAMESPACE, claim, cluster_key, namespace, plain, with_spec},
 };
 
@@ -163,16 +165,25 @@ fn kill(rig: &mut Rig, lost: &[&'static str]) -> bool {
     was_held
 }
 
+fn term(dice: &mut Dice) -> String {
+    if dice.below(3) == 0 {
+        dice.pick(&CLUSTERS).to_owned()
+    } else {
+        format!("region={}", dice.pick(&REGIONS))
+    }
+}
+
+fn seeds() -> Range<u64> {
+    let seeds = env::var(SEEDS).unwrap_or_else(|_| "8..14".to_owned());
+    let (first, end) = seeds.split_once("..").unwrap();
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
 /// Returns the differences between the prediction and the outcome.
 fn play(seed: u64) -> (Loss, Vec<String>) {
     let mut dice = Dice(seed);
     let (mut rig, keys) = start(&mut dice);
-    let term = if dice.below(3) == 0 {
-        dice.pick(&CLUSTERS).to_owned()
-    } else {
-        format!("region={}", dice.pick(&REGIONS))
-    };
-    let loss = rig.predict(&Request::Loss(vec![term]));
+    let loss = rig.predict(&Request::Loss(vec![term(&mut dice)]));
     let (lost, living): (Vec<_>, Vec<_>) =
         CLUSTERS.into_iter().partition(|it| loss.clusters.iter().any(|name| name == it));
     let before = observe(&rig, &keys);
@@ -235,11 +246,9 @@ fn play(seed: u64) -> (Loss, Vec<String>) {
 
 #[test]
 fn prediction_equals_the_outcome_of_a_real_loss() {
-    let seeds = env::var(SEEDS).unwrap_or_else(|_| "8..14".to_owned());
-    let (first, end) = seeds.split_once("..").unwrap();
     let mut faults = Vec::new();
     let mut counts = [0; 4];
-    for seed in first.parse().unwrap()..end.parse().unwrap() {
+    for seed in seeds() {
         let (loss, found) = play(seed);
         let seen =
             [loss.moves.len(), loss.stranded.len(), loss.purchases.len(), loss.held.iter().len()];
@@ -249,4 +258,49 @@ fn prediction_equals_the_outcome_of_a_real_loss() {
     eprintln!("moves, stranded workloads, purchases and holds: {counts:?}");
     assert!(faults.is_empty(), "{}", faults.join("\n"));
     assert!(!counts.contains(&0), "the seeds must have each kind of outcome");
+}
+
+/// The replicas that each cluster has been given, by the cluster's own objects.
+fn on_clusters(rig: &Rig, key: &ObjectKey) -> Targets {
+    let replicas = |cluster: &str| {
+        let count = object::count(&rig.cluster(cluster).find(key)?, "/spec/replicas");
+        (count > 0).then(|| (cluster.to_owned(), u32::try_from(count).ok()))
+    };
+    CLUSTERS.into_iter().filter_map(replicas).collect()
+}
+
+#[test]
+fn plan_of_a_drain_equals_its_effect_on_the_clusters() {
+    let mut faults = Vec::new();
+    let mut moves = 0;
+    for seed in seeds() {
+        let mut dice = Dice(seed);
+        let (rig, keys) = start(&mut dice);
+        let plan = rig.predict(&Request::Drain(vec![term(&mut dice)]));
+        let before: Vec<Targets> = keys.iter().map(|key| on_clusters(&rig, key)).collect();
+        for cluster in &plan.clusters {
+            take(&rig, cluster, DRAIN);
+        }
+        rig.pass_seconds(120);
+        // A drain stops nothing while a new copy lacks capacity, and its plan names that copy.
+        if plan.stranded.iter().any(|it| plan.moves.iter().any(|moved| moved.object == it.object)) {
+            plan.clusters.iter().for_each(|it| take(&rig, it, Step::Drain { is_forced: true }));
+            rig.pass_seconds(60);
+        }
+        moves += plan.moves.len();
+        for (key, before) in keys.iter().zip(before) {
+            let after = on_clusters(&rig, key);
+            let planned = plan.moves.iter().find(|it| it.object == *key);
+            let is_as_planned = match planned {
+                Some(planned) => Move::between(key, &before, &after).as_ref() == Some(planned),
+                None => before == after,
+            };
+            if !is_as_planned {
+                let stranded = plan.stranded.iter().find(|it| it.object == *key);
+                faults.push(format!("seed {seed}, {key}: {before:?} became {after:?}; planned {planned:?}, {stranded:?}"));
+            }
+        }
+    }
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(moves > 0, "the seeds must have moves");
 }

@@ -1,10 +1,11 @@
 //! The application of a history, its repository, and the commands of its team.
 
-use kogge_api::rollout::{RolloutRequest, RolloutStatus};
+use kogge_api::rollout::{Phase, RolloutRequest, RolloutStatus};
 use kogge_rig::{
     Repository,
     instances::{claim, config_map, kustomization, policy},
 };
+use kogge_store::Entry;
 
 use crate::{
     approvals::{ALL, ask, migration, status},
@@ -148,6 +149,51 @@ impl Application {
         self.repository.propose(&self.files());
         let plan = self.host.hub().kogge("plan --from next").ok();
         self.repository.merge();
+        plan
+    }
+
+    /// Whether the templates are at rest, as a switch needs them.
+    pub fn can_switch(&self) -> bool {
+        let is_sound = self.has_owner && !self.has_failing_migration;
+        self.way == Way::Templates && is_sound && self.status().phase == Phase::Complete
+    }
+
+    /// Returns the plan.
+    pub fn switch(&mut self) -> String {
+        self.way = Way::Instances;
+        self.host.hub().kogge("switch kustomization/app -n kogge-system").ok()
+    }
+
+    pub fn can_restore(&self) -> bool {
+        self.way != Way::Chart
+    }
+
+    /// Restores a backup of the hub, and ends the recovery. Returns the preview of that end.
+    pub fn restore(&mut self, backup: Vec<Entry>) -> String {
+        self.host.rig().recover(backup);
+        self.host.pass(super::CALM / 2);
+        let preview = self.host.hub().kogge("identity recovered --force").ok();
+        // The backup may be from before the switch.
+        let parent = self
+            .host
+            .hub()
+            .try_get("kustomization app -n kogge-system -o jsonpath={.status.inventory}");
+        if self.way == Way::Instances && parent.is_ok_and(|inventory| !inventory.is_empty()) {
+            self.host.pass(super::CALM / 2);
+            self.switch();
+            self.host.pass(super::CALM);
+            self.ask(RolloutRequest::Approve);
+        }
+        preview
+    }
+
+    /// Drains production, and opens it again. Returns the plan.
+    pub fn drain(&self) -> String {
+        // The exit status is 3 if the application would be down without the cluster.
+        let plan = self.host.hub().kogge("drain member2 --no-wait").out;
+        assert!(plan.contains("The drain has begun"), "{plan}");
+        self.host.pass(super::CALM / 2);
+        self.host.hub().kogge("uncordon member2").ok();
         plan
     }
 

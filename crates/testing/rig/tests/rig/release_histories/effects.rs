@@ -75,7 +75,10 @@ pub fn previewed(text: &str, at: usize) -> Effects {
         if title == "Hooks that will run" {
             let (hook, clusters) = entry.split_once(" on ").unwrap();
             effects.extend(clusters.contains(cluster).then(|| format!("create {hook}")));
-        } else if title.split(", ").any(|it| it == cluster) && !entry.starts_with(' ') {
+        } else if title.split(", ").any(|it| it == cluster)
+            && !entry.starts_with(' ')
+            && !entry.contains("(waits: ")
+        {
             let change = entry[2..].split(" (").next().unwrap();
             let is_own = |kind: &str| change.split(' ').nth(1).unwrap().starts_with(kind);
             effects.extend(KINDS.into_iter().any(is_own).then(|| change.to_owned()));

@@ -15,6 +15,7 @@ use kogge_api::rollout::{
     RolloutRequest::{self, Approve, Promote, Retry, Undo},
 };
 use kogge_rig::{Dice, instances::freeze};
+use kogge_store::Entry;
 use kogge_testkit::kubectl::helm_or_skip;
 
 use self::{
@@ -43,9 +44,13 @@ enum Step {
     Ask(RolloutRequest),
     /// Production is frozen during the approval, and opens later.
     ApproveInFreeze,
+    SwitchToInstances,
+    Drain,
+    /// The hub is lost, and gets its backup from before the last step.
+    Restore,
 }
 
-const ALL_STEPS: [Step; 10] = [
+const ALL_STEPS: [Step; 13] = [
     Step::Commit(Edit::Release),
     Step::Commit(Edit::FailingMigration),
     Step::Commit(Edit::AddOrRemoveVolume),
@@ -56,11 +61,15 @@ const ALL_STEPS: [Step; 10] = [
     Step::Ask(Retry),
     Step::Ask(Undo),
     Step::ApproveInFreeze,
+    Step::SwitchToInstances,
+    Step::Drain,
+    Step::Restore,
 ];
 
 struct History {
     application: Application,
     tally: Tally,
+    backup: Option<Vec<Entry>>,
     /// The steps so far, each with whether the hub has restarted during it.
     played: Vec<(Step, bool)>,
 }
@@ -73,6 +82,9 @@ impl History {
             Step::Commit(edit) => self.application.can_take(edit),
             Step::Ask(request) => may_ask(request),
             Step::ApproveInFreeze => may_ask(Approve),
+            Step::SwitchToInstances => self.application.can_switch(),
+            Step::Drain => true,
+            Step::Restore => self.backup.is_some(),
         }
     }
 
@@ -80,10 +92,17 @@ impl History {
         self.played.push((step, restart_after.is_some()));
         let before = Objects::of_both(&self.application.host);
         let earlier = self.application.status();
+        let backup = self.backup.take();
+        if self.application.can_restore() && !matches!(step, Step::Restore) {
+            self.backup = Some(self.application.host.rig().copy_store());
+        }
         let preview = match step {
             Step::Commit(edit) => self.application.commit(edit),
             Step::Ask(request) => self.application.ask(request),
             Step::ApproveInFreeze => self.approve_in_freeze(&before[1]),
+            Step::SwitchToInstances => self.application.switch(),
+            Step::Drain => self.application.drain(),
+            Step::Restore => self.application.restore(backup.unwrap()),
         };
         if let Some(seconds) = restart_after {
             self.application.host.pass(seconds);
@@ -92,7 +111,7 @@ impl History {
         self.application.host.pass(CALM);
         let after = Objects::of_both(&self.application.host);
         let happened = [0, 1].map(|at| after[at].since(&before[at]));
-        if matches!(step, Step::Commit(_) | Step::Ask(Promote | Retry)) {
+        if matches!(step, Step::Commit(_) | Step::Ask(Promote | Retry) | Step::SwitchToInstances) {
             self.tally.expect(WAITS, happened[1].is_empty(), || format!("{:?}", happened[1]));
         }
         let compared = match step {
@@ -127,11 +146,21 @@ impl History {
         preview
     }
 
+    fn may_show_too_much(&self) -> bool {
+        let mut steps = self.played.iter().map(|(step, _)| step);
+        // A recovery ends with the owner of the backup, and its removal from Git follows at once. Data that a
+        // recovery has left is taken over later, where a preview shows it as new.
+        let has_restored_removal = steps
+            .any(|it| matches!(it, Step::Commit(Edit::RemoveOrRevertOwner)))
+            && steps.any(|it| matches!(it, Step::Restore));
+        has_restored_removal || self.application.fails_before_its_objects()
+    }
+
     fn compare(&mut self, shown: &Effects, happened: &Effects, preview: &str) {
         let facts = |effects: Vec<&String>| format!("{effects:?}; the preview was:\n{preview}");
         let unshown = happened.difference(shown);
         self.tally.expect(SHOWN, happened.is_subset(shown), || facts(unshown.collect()));
-        if !self.tally.excuse(HAPPENS, self.application.fails_before_its_objects()) {
+        if !self.tally.excuse(HAPPENS, self.may_show_too_much()) {
             let missing = shown.difference(happened);
             self.tally.expect(HAPPENS, shown.is_subset(happened), || facts(missing.collect()));
         }
@@ -139,7 +168,12 @@ impl History {
 }
 
 fn start(way: Way) -> History {
-    History { application: Application::start(way), tally: Tally::default(), played: Vec::new() }
+    History {
+        application: Application::start(way),
+        tally: Tally::default(),
+        backup: None,
+        played: Vec::new(),
+    }
 }
 
 fn play(seed: u64, way: Way) -> Tally {

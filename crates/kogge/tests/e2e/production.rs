@@ -23,6 +23,8 @@ use crate::{
 
 const PAGE: &str = include_str!("../../../../docs/guide/production.md");
 const ISSUER: &str = "https://login.example.com";
+const ON_FAILURE: &str =
+    "[ $? = 0 ] || kubectl get kustomizations,helmreleases,stagedrollouts -A >&2";
 const IMAGE: &str = "get deploy web -n shop -o jsonpath={.spec.template.spec.containers[0].image}";
 
 /// The reader's terminal, in the clone of the repository.
@@ -69,7 +71,8 @@ impl Reader<'_> {
         let programs = env::join_paths(own.into_iter().chain(env::split_paths(&tools))).unwrap();
         let mut shell = Command::new("sh");
         // With `&&`, only the last command of a line could fail the script.
-        shell.args(["-ec", &script.replace(" && ", "\n")]).current_dir(self.home.join("clone"));
+        let script = format!("trap '{ON_FAILURE}' EXIT\n{}", script.replace(" && ", "\n"));
+        shell.args(["-ec", &script]).current_dir(self.home.join("clone"));
         shell.env_clear().env("HOME", self.home).env("PATH", programs);
         Printed::of(shell.env("KUBECONFIG", &self.hub.kubeconfig)).ok()
     }
@@ -121,7 +124,7 @@ fn replaced(text: &str, replacements: &[(&str, &str)]) -> String {
 }
 
 /// Starts a hub with the page's flags, but on free ports of loopback.
-fn hub_or_skip(home: &Path, issuer: &Issuer) -> Option<Hub> {
+fn hub_or_skip(home: &Path, issuer: &Issuer, git_host: &git::Server) -> Option<Hub> {
     let (_, rest) = PAGE.split_once("ARGS=\"").unwrap();
     let public = "--port 6443 --gossip-port 7946 --bind-address 0.0.0.0 --name hub.example.com";
     let flags = replaced(
@@ -130,7 +133,11 @@ fn hub_or_skip(home: &Path, issuer: &Issuer) -> Option<Hub> {
     );
     let ca = home.join("issuer.crt");
     fs::write(&ca, issuer.authority.certificate_pem()).unwrap();
-    let args: Vec<_> = flags.split_whitespace().chain(["--oidc-ca-file", path(&ca)]).collect();
+    let address = git_host.url.replace("http://localhost", "127.0.0.1");
+    let args: Vec<_> = flags
+        .split_whitespace()
+        .chain(["--oidc-ca-file", path(&ca), "--open-addresses", &address])
+        .collect();
     Hub::or_skip(&args)
 }
 
@@ -148,14 +155,14 @@ fn check_bad_release(reader: &Reader<'_>, chat: &Server, staging: &Api) {
     assert!(chat.requests("POST").is_empty(), "the setup itself has caused an alert");
     reader.push_change("fleet/shop.yaml", "timeout: 10m", "timeout: 2s");
     reader.hub.shows("get stagedrollout shop -n shop -o jsonpath={.spec.stages[0].timeout}", "2s");
-    reader.push_change("apps/shop/web.yaml", "nginx:1.29", "nginx:sim-crash");
-    chat.wait("POST", "revision 3");
+    reader.push_change("apps/shop/values.yaml", "nginx:1.29", "nginx:sim-crash");
+    chat.wait("POST", "revision 4");
     reader.run("kubectl wait stagedrollout/shop -n shop --for=condition=RolledBack --timeout=2m");
     assert_eq!(staging.kubectl(IMAGE).ok(), "nginx:1.29");
 
-    reader.push_change("apps/shop/web.yaml", "namespace: shop", "namespace: default");
-    chat.wait("POST", "ServiceAccount");
-    reader.hub.lacks("deploy web -n default");
+    reader.push_change("apps/shop/templates/web.yaml", "namespace: shop", "namespace: default");
+    chat.wait("POST", "system:serviceaccount:shop:helm");
+    staging.lacks("deploy web -n default");
 }
 
 #[test]
@@ -168,12 +175,12 @@ fn a_fleet_is_set_up_for_production_as_the_guide_shows() {
     let Some(key) = Key::rsa_or_skip(home) else { return };
     let mut issuer = Issuer::bind();
     issuer.serve(&key);
-    let Some(hub) = hub_or_skip(home, &issuer) else { return };
+    let login = format!("Basic {}", STANDARD.encode("git:read-only"));
+    let git_host = git::Server::start(home.to_owned(), Some(&login));
+    let Some(hub) = hub_or_skip(home, &issuer, &git_host) else { return };
     let Some(store) = Moto::start_or_skip() else { return };
     store.create_bucket("fleet-backups");
     fs::write(home.join("aws.ini"), s3::CREDENTIALS).unwrap();
-    let login = format!("Basic {}", STANDARD.encode("git:read-only"));
-    let git_host = git::Server::start(home.to_owned(), Some(&login));
     let chat = Server::start(|_| (200, "text/plain", "ok".into()));
     let staging = Member::start(home, "staging");
     let production = Member::start(home, "prod-eu");
@@ -201,12 +208,14 @@ fn a_fleet_is_set_up_for_production_as_the_guide_shows() {
     for cluster in [&staging, &production] {
         assert_eq!(cluster.api.kubectl(IMAGE).ok(), "nginx:1.29");
     }
-    let logs = reader.run("kubectl --kubeconfig ~/team.kubeconfig logs deploy/web -n shop");
+    let logs = reader.run("kubectl --kubeconfig ~/team.kubeconfig logs deploy/web.prod-eu -n shop");
     assert!(logs.contains("nginx:1.29"), "{logs}");
     assert!(!reader.may("patch deployments -n shop"));
     reader.sign_in(&issuer, &key, "platform");
     assert!(reader.may("'*' '*'"));
     check_backups(&hub.api, &store);
     check_bad_release(&reader, &chat, &staging.api);
+    let migration = "job migrate -n shop -o jsonpath={.spec.template.spec.containers[0].image}";
+    assert_eq!(production.api.get(migration), "nginx:1.29");
     assert_eq!(production.api.get("deploy web -n shop -o jsonpath={.metadata.generation}"), "1");
 }

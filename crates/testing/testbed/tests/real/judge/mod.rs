@@ -11,6 +11,7 @@ mod nodes;
 mod package;
 mod recovery;
 mod regions;
+mod releases;
 mod replicas;
 mod rotation;
 mod testbed;

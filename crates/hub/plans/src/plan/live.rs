@@ -123,7 +123,7 @@ async fn read(
     }
 }
 
-/// Those of these objects that the cluster has. An empty cluster lacks thousands, so the search has a time limit.
+/// The objects among `keys` that the cluster has. An empty cluster lacks thousands, so the search has a time limit.
 async fn existing(client: &Client, keys: Vec<ObjectKey>) -> BTreeSet<ObjectKey> {
     let mut found = BTreeSet::new();
     let search = async {

@@ -64,7 +64,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("state", "agent apiserver client engine files interpreter net owners view"),
     ("members", "agent apiserver client engine net owners protocol state view"),
     ("controllers", "agent apiserver client engine interpreter owners state view"),
-    ("stages", "agent client engine flux state"),
+    ("stages", "agent client engine flux owners state"),
     (
         "admission",
         "agent apiserver backup-controllers client controllers engine flux interpreter members \

@@ -171,7 +171,7 @@ impl Fleet for FluxFleet {
 
     fn delivery(&self, template: &Value) -> Delivery {
         let Self { hub, policies, reports } = self.clone();
-        crate::rollout::delivery(&HubState { hub, policies, reports }, template)
+        crate::delivery::delivery(&HubState { hub, policies, reports }, template)
     }
 
     fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact> {

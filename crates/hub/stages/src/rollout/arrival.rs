@@ -18,12 +18,11 @@ use kogge_state::{
 use kogge_sync::pod::runs_once;
 use tokio::time::timeout;
 
-use super::{
-    RolloutController,
-    gate::{Gate, Rating},
-    observed::Presence,
+use super::{RolloutController, observed::Presence};
+use crate::{
+    fleet::FluxFleet,
+    rating::{Gate, Rating},
 };
-use crate::fleet::FluxFleet;
 
 /// The time for the requests about one StatefulSet.
 const CLUSTER_TIME: Duration = Duration::from_secs(3);

@@ -133,12 +133,13 @@ impl RolloutController {
         };
         let cache = self.hub.cache.clone();
         let git = sources.git.clone();
-        let describe = move |it: &SourceRevision| {
-            let title = it.title(&cache, &git).unwrap_or_default().replace(char::is_control, " ");
+        let describe = move |commit: &SourceRevision| {
+            let title =
+                commit.title(&cache, &git).unwrap_or_default().replace(char::is_control, " ");
             Some(RevisionCommit {
                 revision: 0,
-                source: path(it),
-                id: it.commit_id()?.to_owned(),
+                source: path(commit),
+                id: commit.commit_id()?.to_owned(),
                 title: cut(&title, TITLE_CHARS, "..."),
             })
         };

@@ -12,11 +12,11 @@ use kogge_state::rollouts::Rollout;
 
 use super::{
     checks,
-    gate::{Gate, Rating},
     health::{FAILURE_GRACE, check, gate_of},
     observed::{Change, Observed, Step},
     undo,
 };
+use crate::rating::{Gate, Rating};
 
 const NO_HEALTH_RULE: &str = "NoHealthRule";
 

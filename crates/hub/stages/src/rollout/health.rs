@@ -7,10 +7,8 @@ use kogge_model::duration;
 use kogge_placement::stages::Stage;
 use kogge_state::rollouts::Rollout;
 
-use super::{
-    gate::{Gate, Rating},
-    observed::{Observed, Step},
-};
+use super::observed::{Observed, Step};
+use crate::rating::{Gate, Rating};
 
 /// A failure in the first moments of a stage may be left from the revision before, or may end when
 /// the other objects arrive.

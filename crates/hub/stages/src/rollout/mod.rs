@@ -4,7 +4,7 @@
 //! Reading order: `snapshot` builds a revision, and `amend` updates the stored ones. `gate`,
 //! `readings` and `arrival` fill `observed`. [`decide`]
 //! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters, and `restored`
-//! the end of a recovery. This file reads and writes around them. `delivery` answers releases for the fleet. The invariants are in
+//! the end of a recovery. This file reads and writes around them. The invariants are in
 //! docs/internals/rollouts.md.
 
 mod amend;
@@ -12,7 +12,6 @@ mod arrival;
 mod checks;
 mod commits;
 mod decide;
-mod delivery;
 mod gate;
 mod health;
 mod observed;
@@ -60,7 +59,6 @@ use kogge_sync::pod::runs_once;
 use serde_json::json;
 use tokio::time::Instant;
 
-pub(crate) use self::delivery::delivery;
 pub use self::restored::Comparison;
 use self::{
     decide::{awaits_cause, decide},

@@ -11,7 +11,7 @@ use kogge_state::{
     rollouts::{Rollout, revision::Revision},
 };
 
-use super::gate::Gate;
+use crate::rating::Gate;
 
 pub(super) const MAX_LISTED_CHANGES: usize = 20;
 

@@ -15,7 +15,8 @@ use kogge_placement::{
 };
 use kogge_state::{checks::Check, rollouts::Rollout};
 
-use super::{RolloutController, gate::Gate, observed::ObservedCheck};
+use super::{RolloutController, observed::ObservedCheck};
+use crate::rating::Gate;
 
 const LONGEST_MESSAGE: usize = 300;
 

@@ -24,12 +24,12 @@ use serde_json::{Value, json};
 
 use super::{
     decide::decide,
-    gate::{
-        Gate,
-        Rating::{self, *},
-        rate,
-    },
     observed::{Change, Observed},
+};
+use crate::rating::{
+    Gate,
+    Rating::{self, *},
+    rate,
 };
 
 /// A rollout whose second revision has just reached the first of two stages.

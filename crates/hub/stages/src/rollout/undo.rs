@@ -12,10 +12,8 @@ use kogge_api::{
 };
 use kogge_model::text::{first_lines, list};
 
-use super::{
-    gate::{Gate, Rating},
-    observed::{Observed, Step},
-};
+use super::observed::{Observed, Step};
+use crate::rating::{Gate, Rating};
 
 const SUCCEEDED: &str = "Succeeded";
 

@@ -10,7 +10,7 @@ use kogge_state::{
 use kogge_sync::gate::Wait;
 use serde_json::Value;
 
-use super::gate::{Gate, Rating, rate};
+use crate::rating::{Gate, Rating, rate};
 
 pub(crate) fn delivery(state: &HubState, template: &Value) -> Delivery {
     let HubState { hub, policies, reports } = state;

@@ -52,7 +52,7 @@ pub struct RolloutStatus {
     /// Changes of the newest revision.
     #[schema(each("An object and its change."))]
     pub changes: Vec<String>,
-    /// Commits of the stored revisions. Of each revision, the commit that has started it comes first.
+    /// Commits of the stored revisions. The commit that has started a revision comes first.
     pub commits: Vec<RevisionCommit>,
     /// Number of times that stored revisions have changed without a rollout.
     ///

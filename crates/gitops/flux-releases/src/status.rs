@@ -170,9 +170,9 @@ pub(super) fn entries(status: &HelmReleaseStatus) -> &[InventoryEntry] {
 
 /// Makes a release not ready that Helm has completed, but that is incomplete on a cluster.
 fn lower_ready(status: &mut HelmReleaseStatus, before: &HelmReleaseStatus, now: jiff::Timestamp) {
-    let is_fault = |it: &&Condition| {
-        it.kind == condition::DELIVERED
-            || [NEVER_PLACED, HOOKS_MISSED].contains(&it.reason.as_str())
+    let is_fault = |found: &&Condition| {
+        found.kind == condition::DELIVERED
+            || [NEVER_PLACED, HOOKS_MISSED].contains(&found.reason.as_str())
     };
     let fault =
         status.conditions.iter().filter(is_fault).find(|it| it.kind != condition::READY).cloned();

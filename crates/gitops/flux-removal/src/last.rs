@@ -17,7 +17,7 @@ use kogge_flux_core::{
     rules::ownership::named,
     stages,
 };
-use kogge_model::{ObjectKey, object, text::list};
+use kogge_model::{ObjectKey, object, text::list, well_known::RBAC_GROUP};
 use kogge_owners::{
     lineage::{MAX_DEPTH, kustomization_of, release_of},
     owner::{Owner, is_owner},
@@ -25,8 +25,6 @@ use kogge_owners::{
 use serde_json::Value;
 
 use super::MOST_NAMED;
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The objects that have to stay, each with the rollout that needs it.
 pub type Needed = BTreeMap<ObjectKey, ObjectKey>;
@@ -69,7 +67,7 @@ pub fn condition(needed: &Needed) -> Option<Condition> {
 }
 
 fn grants_rights(key: &ObjectKey) -> bool {
-    key.group == RBAC || key.group.is_empty() && key.kind == "ServiceAccount"
+    key.group == RBAC_GROUP || key.group.is_empty() && key.kind == "ServiceAccount"
 }
 
 fn is_rollout(key: &ObjectKey) -> bool {
@@ -83,11 +81,11 @@ fn leaves(hub: &Context, me: &ObjectKey, key: &ObjectKey, deleted: &BTreeSet<Obj
         let key = release_of(below).or_else(|| kustomization_of(below))?;
         hub.cache.unmanaged(&key).filter(|_| key != *me)
     };
-    let goes = |it: Value| {
-        let key = ObjectKey::of(&it);
-        let waits = object::condition(&it, condition::PRUNED)
+    let goes = |stored: Value| {
+        let key = ObjectKey::of(&stored);
+        let waits = object::condition(&stored, condition::PRUNED)
             .is_some_and(|it| it["reason"] == reason::REMOVAL_WAITS);
-        deleted.contains(&key) || object::is_deleting(&it) || is_owner(&key) && waits
+        deleted.contains(&key) || object::is_deleting(&stored) || is_owner(&key) && waits
     };
     std::iter::successors(Some(stored), writer).take(MAX_DEPTH).any(goes)
 }
@@ -138,9 +136,9 @@ impl<'a> StagedRemoval<'a> {
 }
 
 fn inputs(hub: &Context, parent: &Owner) -> Vec<ObjectKey> {
-    let policy = hub.fleet.instance_policy(&parent.stored).map(|it| match &it.namespace {
-        Some(namespace) => POLICY.key(namespace, &it.name),
-        None => CLUSTER_POLICY.key("", &it.name),
+    let policy = hub.fleet.instance_policy(&parent.stored).map(|policy| match &policy.namespace {
+        Some(namespace) => POLICY.key(namespace, &policy.name),
+        None => CLUSTER_POLICY.key("", &policy.name),
     });
     let sources = stages::source_keys(&parent.stored).into_iter().chain(parent.source());
     let is_allowed =
@@ -154,7 +152,7 @@ fn rights(hub: &Context, parent: &Owner, deleted: &BTreeSet<ObjectKey>) -> Vec<O
     let name = parent.stored["spec"]["serviceAccountName"].as_str().unwrap_or("default");
     let home = parent.key.namespace.as_str();
     let mut rights = vec![ObjectKey::new("", "ServiceAccount", home, name)];
-    for key in deleted.iter().filter(|it| it.group == RBAC) {
+    for key in deleted.iter().filter(|it| it.group == RBAC_GROUP) {
         let binding = hub.cache.value(key).unwrap_or_default();
         let is_account = |subject: &Value| {
             subject["kind"] == "ServiceAccount"
@@ -163,7 +161,7 @@ fn rights(hub: &Context, parent: &Owner, deleted: &BTreeSet<ObjectKey>) -> Vec<O
         };
         if key.namespace == home && object::items(&binding, "/subjects").iter().any(is_account) {
             let role = object::text(&binding, "/roleRef/name");
-            rights.extend([key.clone(), ObjectKey::new(RBAC, "Role", home, role)]);
+            rights.extend([key.clone(), ObjectKey::new(RBAC_GROUP, "Role", home, role)]);
         }
     }
     rights

@@ -282,8 +282,8 @@ impl Rollouts {
     pub fn of(&self, key: &ObjectKey, template: Option<&Value>) -> Option<Arc<Rollout>> {
         let all = locks::read(&self.0);
         let covering = || all.values().filter(|it| it.covers(key) && !it.is_for_windows());
-        let needs = |it: &Revision| {
-            let found = it.objects.get(key);
+        let needs = |revision: &Revision| {
+            let found = revision.objects.get(key);
             found.is_some_and(|it| it.is_dependency || template.is_none() && !it.expires)
         };
         // A new rollout must not release the changes that another one holds back.

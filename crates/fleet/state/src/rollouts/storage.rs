@@ -138,8 +138,8 @@ pub fn unused(cache: &Cache, rollout: &ObjectKey, in_use: &BTreeSet<u32>) -> Vec
 pub fn created_at(cache: &Cache, rollout: &ObjectKey, number: u32) -> Option<Timestamp> {
     let is_first = |name: &str| number_of(name) == Some(number) && name.ends_with("0000");
     let first = cache.with_prefix(&prefix(rollout), is_first).into_iter().next()?;
-    let read = first.derive(|it| {
-        let secret = it.value();
+    let read = first.derive(|stored| {
+        let secret = stored.value();
         let began = secret_data(&secret, BEGAN).and_then(|it| String::from_utf8(it).ok());
         let created = || object::text(&secret, "/metadata/creationTimestamp").to_owned();
         began.unwrap_or_else(created).parse::<Timestamp>().ok()

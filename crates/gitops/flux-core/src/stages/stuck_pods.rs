@@ -1,5 +1,6 @@
 //! Ends the undo of a StatefulSet. Its controller never replaces a pod that has not become ready.
 
+use kogge_api::condition;
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{ObjectKey, Resource, command, object};
 use kogge_owners::tenancy::Identity;
@@ -47,6 +48,6 @@ fn is_stuck(pod: &Value, set: &Value) -> bool {
         && status["observedGeneration"] == set["metadata"]["generation"]
         && set["spec"]["updateStrategy"]["type"] != "OnDelete"
         && object::label(pod, HASH_LABEL).is_some_and(|hash| known.iter().all(|it| *it != hash))
-        && !object::is_true(pod, "Ready")
+        && !object::is_true(pod, condition::READY)
         && !object::is_deleting(pod)
 }

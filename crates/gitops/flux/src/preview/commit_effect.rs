@@ -189,9 +189,9 @@ impl Walk<'_> {
             hashes.extend(own.map(|it| canonical::hash(&canonical::bytes(it))));
         }
         let staged_part = |objects: Vec<Value>| -> Vec<Value> {
-            let only_key = |it: Value| match ObjectKey::of(&it) {
+            let only_key = |object: Value| match ObjectKey::of(&object) {
                 key if unstaged.contains(&key) => json!(key),
-                _ => it,
+                _ => object,
             };
             objects.into_iter().map(only_key).collect()
         };

@@ -166,7 +166,7 @@ impl Informers {
 fn show_as_current(object: &mut Value) {
     let holds = |kind| json!({"type": kind, "status": "True", "reason": "NewReplicaSetAvailable"});
     let mut status = match object::text(object, "/kind") {
-        "Deployment" => json!({"conditions": [holds("Available"), holds("Progressing")]}),
+        "Deployment" => json!({"conditions": [holds("Available"), holds(condition::PROGRESSING)]}),
         "DaemonSet" => json!({"desiredNumberScheduled": 0, "currentNumberScheduled": 0,
             "updatedNumberScheduled": 0, "numberAvailable": 0, "numberReady": 0}),
         "Job" => json!({"conditions": [{"type": "Complete", "status": "True"}]}),

@@ -63,10 +63,10 @@ pub(super) fn add_old_secrets(reader: &Reader, preview: &Preview, plan: &mut Pla
             secrets.extend(found.into_iter().cloned());
         }
     }
-    let is_set_back = |it: &&Difference| {
-        is_secret(&it.key)
-            && it.versions.iter().all(Option::is_some)
-            && reader.may("get", &it.origin.root)
+    let is_set_back = |change: &&Difference| {
+        is_secret(&change.key)
+            && change.versions.iter().all(Option::is_some)
+            && reader.may("get", &change.origin.root)
     };
     secrets.extend(preview.differences.iter().filter(is_set_back).map(|it| it.key.clone()));
     let message = format!(

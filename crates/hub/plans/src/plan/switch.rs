@@ -37,11 +37,11 @@ pub(super) async fn plan(
     if !reader.may("get", key) {
         return Err(PlanError::Forbidden(format!("you may not get {key}")));
     }
-    let found = Owner::find(&hub.cache, key).filter(|it| {
+    let found = Owner::find(&hub.cache, key).filter(|owner| {
         is_owner(key)
-            && it.instance().is_none()
-            && !has_instances(&it.stored)
-            && !it.entries().is_empty()
+            && owner.instance().is_none()
+            && !has_instances(&owner.stored)
+            && !owner.entries().is_empty()
     });
     let owner = found.ok_or_else(|| PlanError::Invalid(format!("{key} has no templates")))?;
     let written = |key: ObjectKey| Some((key.clone(), hub.written.of(&hub.cache.value(&key)?)));

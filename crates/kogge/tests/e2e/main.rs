@@ -52,6 +52,7 @@ mod reported_status;
 mod rollouts;
 mod secrets;
 mod single_clusters;
+mod staged_commits;
 mod standby;
 mod tenants;
 mod up;

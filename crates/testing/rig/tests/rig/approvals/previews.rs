@@ -1,9 +1,10 @@
 //! A preview is what happens, and a status names what clusters run.
 
 use kogge_api::rollout::RolloutRequest::{Approve, Undo};
-use kogge_rig::instances::{claim, config_map, freeze};
+use kogge_rig::instances::{claim, config_map, freeze, namespace};
+use serde_json::json;
 
-use super::{ALL, WAITS, ask, migration, start_with_approval};
+use super::{ALL, WAITS, ask, migration, start_with_approval, status};
 use crate::going_back::{Way, both_ways, reports, web};
 
 #[test]
@@ -56,6 +57,26 @@ fn status_names_the_commit_that_each_cluster_runs() {
         assert!(row("canary").ends_with(&format!("{third} next")), "{shown}");
         assert!(row("production").ends_with(&format!("{second} next")), "{shown}");
     });
+}
+
+#[test]
+fn label_that_names_a_foreign_owner_reveals_none_of_its_commits() {
+    let shop = start_with_approval(Way::Templates);
+    let labels = "{kustomize.toolkit.fluxcd.io/name: app, kustomize.toolkit.fluxcd.io/namespace: kogge-system}";
+    shop.hub.apply(format!(
+        "{}---
+{{apiVersion: v1, kind: ConfigMap, metadata: {{name: own, namespace: team, labels: {labels}}}}}
+---
+{{apiVersion: kogge.dev/v1alpha1, kind: StagedRollout, metadata: {{name: own, namespace: team}}, spec: {{
+  resourceSelectors: [{{apiVersion: v1, kind: ConfigMap}}], stages: [{{name: all}}]}}}}",
+        namespace("team")
+    ));
+    let own = "stagedrollout own -n team";
+    shop.hub.shows(format!("get {own} -o jsonpath={{.status.phase}}"), "Complete");
+    shop.hub.patch("configmap own -n team", json!({"data": {"changed": "yes"}}));
+    shop.hub.shows(format!("get {own} -o jsonpath={{.status.revision}}"), "2");
+    assert_eq!(status(&shop.hub, own).commits, []);
+    assert_ne!(status(&shop.hub, ALL).commits, []);
 }
 
 #[test]

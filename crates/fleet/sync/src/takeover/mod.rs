@@ -5,6 +5,8 @@
 
 mod earlier;
 
+use std::collections::BTreeSet;
+
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},
@@ -134,9 +136,17 @@ pub fn plan(live: &Value, taker: &Taker<'_>) -> Option<Takeover> {
 /// The JSON patch after which `manager` owns the fields that the agent has applied, beside the agent. Without
 /// it they would have no owner after the agent's release, and would stay when they leave Git. `None` if
 /// nothing is left to share. The metadata of `live` is enough.
-pub fn share_with(live: &Value, manager: &str) -> Option<Value> {
+///
+/// The fields that others have added to `template` are not in Git, so they stay without an owner.
+pub fn share_with(live: &Value, manager: &str, template: Option<&Value>) -> Option<Value> {
     let applied = own_entry(live).filter(|_| !is_exempt(&ObjectKey::of(live)))?;
     let (_, shared) = split(applied.fields);
+    let (from_git, others): (Vec<_>, Vec<_>) =
+        template.into_iter().flat_map(entries).partition(|it| it.manager == KUSTOMIZATION_MANAGER);
+    let mut added: BTreeSet<Path<'_>> =
+        others.iter().flat_map(|it| fields::paths(it.fields)).collect();
+    added.retain(|path| !from_git.iter().any(|it| fields::owns(it.fields, path)));
+    let shared = without(&shared?, &added, &[]);
     let mut all = items(live, "/metadata/managedFields").to_vec();
     let is_own = |it: &Value| {
         it["manager"] == manager && it["operation"] == "Apply" && it["subresource"].is_null()
@@ -148,6 +158,21 @@ pub fn share_with(live: &Value, manager: &str) -> Option<Value> {
     let before = all[at].clone();
     unite(&mut all[at]["fieldsV1"], &shared?);
     (all[at] != before).then(|| replace_owners(live, &all))
+}
+
+/// A field set without some of its paths. `at` leads to the set. `None` is an empty set.
+fn without(set: &Value, paths: &BTreeSet<Path<'_>>, at: &[&str]) -> Option<Value> {
+    let mut rest = Map::new();
+    for (key, inner) in set.as_object()? {
+        let path = if key == "." { at.to_vec() } else { [at, &[key.as_str()]].concat() };
+        let kept = if is_leaf(inner) {
+            (!paths.contains(&path)).then(|| inner.clone())
+        } else {
+            without(inner, paths, &path)
+        };
+        rest.extend(kept.map(|it| (key.clone(), it)));
+    }
+    (!rest.is_empty()).then(|| rest.into())
 }
 
 fn replace_owners(live: &Value, entries: &[Value]) -> Value {

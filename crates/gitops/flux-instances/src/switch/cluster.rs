@@ -81,7 +81,7 @@ async fn step(
             if let Some(target) = release(owner) {
                 copy_records(&admitted, &target, records).await.map_err(|it| it.chain())?;
             }
-            return share_fields(to, &admitted, &copies).await.map_err(|it| it.chain());
+            return share_fields(to, owner, &admitted, &copies).await.map_err(|it| it.chain());
         }
     };
     awaited.map_or(Ok(()), |live| {
@@ -139,11 +139,14 @@ async fn copy_records(
 
 async fn share_fields(
     to: &Destination,
+    owner: &Owner,
     admitted: &Admitted,
     copies: &[(Resource, Value)],
 ) -> Result<(), Error> {
     for (resource, live) in copies {
-        if let Some(patch) = takeover::share_with(live, to.manager()) {
+        // The plan of a HelmRelease lists the edits on the hub as changes instead.
+        let template = to.hub.cache.value(&ObjectKey::of(live)).filter(|_| !owner.is_release());
+        if let Some(patch) = takeover::share_with(live, to.manager(), template.as_ref()) {
             let ObjectKey { namespace, name, .. } = ObjectKey::of(live);
             admitted.client().json_patch(resource, &namespace, &name, &patch).await?;
         }

@@ -314,7 +314,7 @@ impl ReleaseController {
 }
 
 /// The namespace and the name in the labels of a release's HelmChart.
-fn label_names(release: &HelmRelease) -> (&str, &str) {
+pub(super) fn label_names(release: &HelmRelease) -> (&str, &str) {
     (&release.metadata.namespace, Instance::plain_name(&release.metadata))
 }
 

@@ -25,7 +25,7 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use super::{Subject, keeper, status::entries, windows::obstacle};
+use super::{Subject, finished_hooks, keeper, status::entries, windows::obstacle};
 
 fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
     status.leftovers.as_ref().map_or(&[], |it| &it.entries)
@@ -182,6 +182,10 @@ pub(super) async fn await_end(subject: &Subject) -> Result<(), Obstacle> {
         || to.is_remote() && to.gives_up(&release.metadata, false).await
     {
         return Ok(());
+    }
+    // After a failure the removal only goes on waiting, and names the volume.
+    if to.cluster().is_some() {
+        let _ = finished_hooks::delete(subject, &keys).await;
     }
     removal::ending(to, &subject.owner(), &keys)
         .map_or(Ok(()), |why| Err(obstacle(removal::wait(me, &why))))

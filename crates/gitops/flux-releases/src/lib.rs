@@ -13,6 +13,7 @@ mod children;
 mod deletion;
 mod delivery;
 mod ending;
+mod finished_hooks;
 mod holds;
 mod hooks;
 mod inputs;

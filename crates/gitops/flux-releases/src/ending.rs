@@ -3,10 +3,12 @@
 //! Helm would wait for the broken pods until its timeout. A run whose pods are only slow goes on.
 
 use kogge_api::flux::{HelmRelease, InstanceStage};
-use kogge_flux_core::{context::Delivery, live};
+use kogge_client::Error;
+use kogge_flux_core::{context::Delivery, live, stages};
 use kogge_model::ObjectKey;
 use kogge_release::hooks::is_hook;
 use kogge_sync::{gate::Wait, pod::runs_once, status::is_finished};
+use serde_json::json;
 
 use super::{ReleaseController, Subject, runs::Progress};
 
@@ -27,6 +29,27 @@ impl ReleaseController {
             self.runs.end_if_safe(key);
         }
         true
+    }
+
+    /// Reports a run for the instance's present revision, which has the same chart and spec as the one at its start.
+    /// Otherwise the stage would wait for Helm's end without its timeout.
+    pub(super) async fn follow_renumbering(
+        &self,
+        key: &ObjectKey,
+        release: &mut HelmRelease,
+    ) -> Result<(), Error> {
+        let stage = InstanceStage::of_metadata(&release.metadata).filter(|it| !it.is_undo);
+        let run = release
+            .status
+            .stage
+            .as_ref()
+            .zip(stage)
+            .filter(|(run, stage)| run.revision < stage.revision);
+        let Some(sources) = run.map(|(run, _)| run.sources.clone()) else { return Ok(()) };
+        let status = &mut release.status;
+        status.stage =
+            stages::report(&mut status.conditions, &release.metadata, &sources, (self.hub.now)());
+        live::write_status(&self.hub, key, json!(status)).await.map(drop)
     }
 
     /// Also records whether a hook waits for a closed cluster.

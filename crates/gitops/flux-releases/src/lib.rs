@@ -372,6 +372,9 @@ impl Controller for ReleaseController {
         let is_busy = matches!(progress, Some(Progress::Queued | Progress::Running(..)));
         if place != Place::Hub && is_busy && it.metadata.deletion_timestamp.is_none() {
             let is_overtaken = self.supervise_instance(key, &it, progress.as_ref()).await;
+            if !is_overtaken && matches!(progress, Some(Progress::Running(..))) {
+                self.follow_renumbering(key, &mut it).await?;
+            }
             let again = self.report_turn(key, it).await?;
             return Ok(again.or(is_overtaken.then_some(WHILE_RUNNING)));
         }

@@ -35,6 +35,9 @@ use super::{
 const RENDERED: [&str; 5] =
     ["commonMetadata", "postRenderers", "releaseName", "targetNamespace", "upgrade"];
 
+const LACKS_VALUES: &str = "not planned, so its changes and its hooks are unknown; a plan reads no values from Secrets \
+    or clusters, and the chart fails without them";
+
 /// All that a render depends on.
 struct Input {
     /// It has no chart yet.
@@ -159,8 +162,11 @@ impl<'a> Renderer<'a> {
                 return Err(unfetched(&new.source));
             }
             let archive = archive(&self.sides[1], &new, is_changed).await;
-            let refuse =
-                if new.is_whole && !is_changed { Obstacle::Fails } else { Obstacle::Waits };
+            let refuse = |why| match (new.is_whole, is_changed) {
+                (true, false) => Obstacle::Fails(why),
+                (true, true) => Obstacle::Waits(why),
+                (false, _) => Obstacle::Waits(format!("{LACKS_VALUES}: {why}")),
+            };
             new.template.chart =
                 archive.map_err(|it| Obstacle::Waits(format!("not planned: {it}")))?;
             planned = self.template(new.template.clone()).await.map_err(refuse)?;

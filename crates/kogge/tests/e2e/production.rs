@@ -156,11 +156,13 @@ fn check_bad_release(reader: &Reader<'_>, chat: &Server, staging: &Api) {
     reader.push_change("fleet/shop.yaml", "timeout: 10m", "timeout: 2s");
     reader.hub.shows("get stagedrollout shop -n shop -o jsonpath={.spec.stages[0].timeout}", "2s");
     reader.push_change("apps/shop/values.yaml", "nginx:1.29", "nginx:sim-crash");
+    reader.push_change("apps/shop/Chart.yaml", "1.0.0", "1.0.1");
     chat.wait("POST", "revision 4");
     reader.run("kubectl wait stagedrollout/shop -n shop --for=condition=RolledBack --timeout=2m");
     assert_eq!(staging.kubectl(IMAGE).ok(), "nginx:1.29");
 
     reader.push_change("apps/shop/templates/web.yaml", "namespace: shop", "namespace: default");
+    reader.push_change("apps/shop/Chart.yaml", "1.0.1", "1.0.2");
     chat.wait("POST", "system:serviceaccount:shop:helm");
     staging.lacks("deploy web -n default");
 }

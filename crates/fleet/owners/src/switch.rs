@@ -17,6 +17,11 @@ fn of(owner: &Object) -> Option<Switch> {
     Switch::deserialize(&stored["status"]["switch"]).ok()
 }
 
+/// The switch that an owner is in.
+pub fn running(cache: &Cache, owner: &ObjectKey) -> Option<Switch> {
+    of(&cache.get(owner).filter(|_| is_owner(owner))?)
+}
+
 /// The templates of a switch.
 pub fn objects(switch: &Switch) -> impl Iterator<Item = ObjectKey> + '_ {
     switch.objects.iter().filter_map(|id| Some(Id::parse(id)?.key()))
@@ -25,7 +30,7 @@ pub fn objects(switch: &Switch) -> impl Iterator<Item = ObjectKey> + '_ {
 /// The phase of the switch that a template is in.
 pub fn phase(cache: &Cache, template: &Value) -> Option<SwitchPhase> {
     let owner = release_of(template).or_else(|| kustomization_of(template))?;
-    let switch = of(&cache.get(&owner)?).filter(|it| it.phase != SwitchPhase::Done)?;
+    let switch = running(cache, &owner)?;
     switch.objects.contains(&Id::of(template).to_string()).then_some(switch.phase)
 }
 

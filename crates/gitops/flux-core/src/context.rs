@@ -85,6 +85,7 @@ pub struct InRollout {
     pub rollout: ObjectKey,
     /// All clusters have its newest revision.
     pub is_complete: bool,
+    pub has_approval: bool,
 }
 
 /// The versions of parents and of their sources that a plan renders.

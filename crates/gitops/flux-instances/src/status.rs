@@ -49,11 +49,6 @@ pub(super) fn of(parent: &Owner, plan: &Plan, instances: &Instances, now: Timest
     if let Some(request) = parent.status.open_request.as_ref().filter(|_| parent.is_deleting()) {
         status["openRequest"] = json!(request);
     }
-    if let Some(switch) = &parent.status.switch
-        && instances.values().all(|it| stored(it).is_none())
-    {
-        status["switch"] = json!(switch);
-    }
     if let Some(request) = parent.annotation(REQUESTED_AT) {
         status["lastHandledReconcileAt"] = request.into();
     }

@@ -72,7 +72,11 @@ impl ReleaseController {
 
     async fn is_overtaken(&self, started: &HelmRelease, release: &HelmRelease) -> bool {
         let running = &started.status.last_attempted_revision;
+        let [was_kept, kept] =
+            [started, release].map(|it| InstanceStage::kept_release(&it.metadata));
         started.metadata.generation != release.metadata.generation
-            || self.chart(release).await.is_ok_and(|(chart, _)| chart.version != *running)
+            || was_kept != kept
+            || kept.is_none()
+                && self.chart(release).await.is_ok_and(|(chart, _)| chart.version != *running)
     }
 }

@@ -2,7 +2,7 @@
 
 use kogge_api::{
     Condition, condition, find_condition,
-    flux::{Dependency, HelmRelease, ValuesReference},
+    flux::{Dependency, HelmRelease, InstanceStage, ValuesReference},
     kind::HELM_RELEASE,
     reason,
 };
@@ -143,6 +143,9 @@ impl ReleaseController {
         }
         let is_passed_on = is_passed_on(&self.hub.cache, &dependency);
         let Ok(other) = serde_json::from_value::<HelmRelease>(dependency) else { return true };
+        if InstanceStage::kept_release(&other.metadata).is_some() {
+            return is_passed_on;
+        }
         let repository = |it: &HelmRelease| self.repository_of(it).map(|(key, _)| key);
         let is_built = self.repository_of(&other).is_none_or(|(_, is_built)| is_built)
             || repository(&other) != repository(&subject.it);

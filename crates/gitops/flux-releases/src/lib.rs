@@ -3,9 +3,10 @@
 //! The rules are in the crate `kogge-release`. One reconcile starts at most one action, and a later
 //! one records its result.
 //!
-//! Reading order: this file, `triggers`, `inputs` with `chart`, `storage`, `act`, `runs` with `slots`,
+//! Reading order: this file, `triggers`, `inputs` with `chart` and `kept`, `storage`, `act`, `runs` with `slots`,
 //! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `staged_hooks`,
-//! `delivery`, `deletion`, `children`, `unplaced`, `ending`, `objects`, `sources`, `hooks`, `recording`, `status`.
+//! `delivery`, `deletion` with `finished_hooks`,
+//! `children`, `unplaced`, `ending`, `objects`, `sources`, `hooks`, `recording`, `status`.
 
 mod act;
 mod chart;
@@ -18,6 +19,7 @@ mod holds;
 mod hooks;
 mod inputs;
 mod keeper;
+mod kept;
 mod leftovers;
 mod objects;
 mod recording;
@@ -228,8 +230,9 @@ impl ReleaseController {
     /// Observes, decides, and starts the next action.
     async fn advance(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
         self.hold(subject).await?;
-        let inputs = self.inputs(subject).await?;
+        let mut inputs = self.inputs(subject).await?;
         let mut storage = self.storage(subject).await?;
+        self.keep_release(subject, &mut inputs.wanted).await?;
         if let Some(stored) = &storage.latest {
             succession::check_maker(subject, stored)?;
         }

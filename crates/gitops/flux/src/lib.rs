@@ -32,7 +32,7 @@ pub use kogge_flux_core::{
     upgrade::stop_mark,
 };
 pub use kogge_flux_instances::{
-    ALLOW_NO_CLUSTERS, for_cluster, switch::runs_as_templates_did, variants::is_other_branch,
+    ALLOW_NO_CLUSTERS, for_cluster, switch::is_as_requested, variants::is_other_branch,
 };
 pub use kogge_flux_kustomizations::{
     GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle,

@@ -27,6 +27,9 @@ pub struct Wanted {
     pub(crate) post_renderers_digest: String,
     pub(crate) common_metadata_digest: String,
     preserves_values: bool,
+    /// The revision in Helm's history that is wanted as it is, and its hash of inputs.
+    pub(crate) kept_version: Option<i64>,
+    kept_inputs: Option<String>,
 }
 
 impl ChartVersion {
@@ -62,11 +65,29 @@ impl Wanted {
             post_renderers_digest: post_renderers.map(|it| digest(json!(it))).unwrap_or_default(),
             common_metadata_digest: common_metadata.map(|it| digest(json!(it))).unwrap_or_default(),
             preserves_values: spec.upgrade.preserve_values,
+            ..Self::default()
         }
+    }
+
+    /// Asks for a stored revision instead. No upgrade can make that, so only a rollback leads to it.
+    pub fn keep(&mut self, stored: &Stored) {
+        self.chart = ChartVersion {
+            name: stored.chart_name.clone(),
+            version: stored.chart_version.clone(),
+            oci_digest: String::new(),
+        };
+        self.values.clone_from(&stored.values);
+        self.values_digest = values::digest(&stored.values);
+        self.preserves_values = false;
+        self.kept_version = Some(stored.version);
+        self.kept_inputs.clone_from(&stored.inputs);
     }
 
     /// A hash of all inputs beside the chart. It fits into a label.
     pub fn inputs(&self) -> String {
+        if let Some(kept) = &self.kept_inputs {
+            return kept.clone();
+        }
         let all =
             json!([self.values_digest, self.post_renderers_digest, self.common_metadata_digest]);
         kogge_fetch::digest(all.to_string().as_bytes())["sha256:".len()..][..LABEL_DIGITS].into()

@@ -34,6 +34,7 @@ mod release;
 mod rollout;
 mod scaling;
 mod secrets;
+mod switch;
 mod taint_policy;
 mod template;
 mod tenant;
@@ -241,6 +242,7 @@ impl HubAdmission {
             agents::review(request, &self.pace, (hub.now)())?;
             secrets::review(request, &hub)?;
             instance::review(request, &hub)?;
+            switch::review(request, &hub)?;
             instance::record_author(request, &hub);
             cluster::refuse_return(request, &hub)?;
             template::await_stored_deletion(request, &hub)?;

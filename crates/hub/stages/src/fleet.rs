@@ -119,6 +119,7 @@ impl Fleet for FluxFleet {
                 is_undo,
                 keeps_objects: rollout.keeps_objects(number),
                 has_gone_back: status.undone_on.contains(&cluster.name),
+                kept_release: version.kept_release.as_ref().map(|it| it.version),
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
             wait: is_behind.then(wait),
@@ -278,7 +279,11 @@ impl Fleet for FluxFleet {
         let status = &rollout.status;
         let is_complete =
             status.phase == Phase::Complete && status.stages.iter().all(|it| it.waiting.is_empty());
-        Some(InRollout { rollout: rollout.key.clone(), is_complete })
+        Some(InRollout {
+            rollout: rollout.key.clone(),
+            is_complete,
+            has_approval: rollout.has_approval(),
+        })
     }
 
     fn running_on(&self, key: &ObjectKey) -> Vec<String> {

@@ -63,7 +63,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     );
     ensure!(owner.instance().is_none(), "{key} is an instance");
     if has_instances(&owner.stored) {
-        return Ok(writeln!(out, "{key} has instances already")?);
+        return Ok(writeln!(out, "{key} has instances already: {}", state(&owner))?);
     }
     if owner.status.switch.is_none() {
         refuse_in_recovery(&hub).await?;
@@ -86,9 +86,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let read = async || anyhow::Ok(Owner::of(hub.get(&resource, namespace, &key.name).await?));
     let ended = await_end(args.timeout, async || pending(&read().await?)).await;
     ended.with_context(|| format!("the switch of {key} has not ended"))?;
-    let parent = read().await?;
-    let state = parent.condition(condition::READY).map_or("", |it| &it.message);
-    Ok(writeln!(out, "{key} has instances now: {state}")?)
+    Ok(writeln!(out, "{key} has instances now: {}", state(&read().await?))?)
+}
+
+fn state(parent: &Owner) -> &str {
+    parent.condition(condition::READY).map_or("", |it| &it.message)
 }
 
 fn changes_clusters(plan: &Plan) -> bool {
@@ -136,8 +138,7 @@ fn pending(owner: &Owner) -> anyhow::Result<Option<String>> {
         }
         return Ok(state);
     }
-    let awaits_stage =
-        owner.status.switch.is_none() && owner.ready_reason() == reason::WAITING_FOR_STAGE;
+    let awaits_stage = owner.ready_reason() == reason::WAITING_FOR_STAGE;
     let is_done = awaits_stage || object::is_true(&owner.stored, condition::READY);
     Ok(message(condition::READY).filter(|_| !is_done))
 }

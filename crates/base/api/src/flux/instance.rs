@@ -62,9 +62,16 @@ pub struct InstanceStage {
     /// The cluster has run a later revision, so the Jobs of this one must not start again.
     #[serde(rename = "back", skip_serializing_if = "std::ops::Not::not")]
     pub has_gone_back: bool,
+    /// The revision in Helm's history that the instance has taken over from templates. It counts instead of the spec.
+    #[serde(rename = "release", skip_serializing_if = "Option::is_none")]
+    pub kept_release: Option<i64>,
 }
 
 impl InstanceStage {
+    pub fn kept_release(metadata: &ObjectMeta) -> Option<i64> {
+        Self::of_metadata(metadata)?.kept_release
+    }
+
     pub fn of(object: &Value) -> Option<Self> {
         Instance::of(object)?;
         serde_json::from_str(object::annotation(object, INSTANCE_STAGE)?).ok()

@@ -52,7 +52,9 @@ pub use live::{
     with_cause,
 };
 pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
-pub use progress::{Applied, OpenRequest, RequestCause, StageRun, Switch, SwitchPhase};
+pub use progress::{
+    Applied, KeptRelease, OpenRequest, RequestCause, StageRun, Switch, SwitchPhase,
+};
 pub use provider::{Provider, ProviderSpec};
 pub use receiver::{Receiver, ReceiverResource, ReceiverSpec, ReceiverStatus};
 pub use source::{Artifact, SourceStatus, VerificationMode};

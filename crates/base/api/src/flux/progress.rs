@@ -82,8 +82,21 @@ pub struct Switch {
     /// Clusters that have copies.
     #[schema(each("Name of a cluster."))]
     pub clusters: Vec<String>,
-    /// Hash of the spec and the source of the templates. Empty if an instance differs from them.
+    /// Hash of the spec, the source and the overrides at the request. Empty if the clusters are ahead of the hub.
     pub inputs: String,
+    /// Release that the clusters keep until a rollout gives them another one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<KeptRelease>,
+}
+
+/// A Helm release that instances take over as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct KeptRelease {
+    /// Number of its revision in Helm's history.
+    pub version: i64,
+    /// Digest of its chart. Empty if the spec or an override asks for another release.
+    pub chart_digest: String,
 }
 
 /// The steps of a switch, in their order.
@@ -95,5 +108,4 @@ pub enum SwitchPhase {
     Marking,
     Claiming,
     Releasing,
-    Done,
 }

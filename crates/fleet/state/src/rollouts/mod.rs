@@ -26,6 +26,9 @@ use serde_json::Value;
 use self::revision::Revision;
 use crate::{policies, templates};
 
+/// Each of these rights to a rollout is enough for its approvals.
+pub const APPROVING_VERBS: [&str; 3] = ["operate", "patch", "update"];
+
 #[derive(Clone)]
 pub struct Rollout {
     pub key: ObjectKey,
@@ -38,6 +41,10 @@ pub struct Rollout {
 }
 
 impl Rollout {
+    pub fn has_approval(&self) -> bool {
+        self.spec.stages.iter().any(|it| it.approval)
+    }
+
     /// `before` is the rollout's last state. Its revisions are not read again.
     fn read(cache: &Cache, key: &ObjectKey, before: Option<&Self>) -> Option<Self> {
         let stored: Object<RolloutSpec, RolloutStatus> = cache.read(key)?;

@@ -5,7 +5,7 @@ use std::{
     sync::OnceLock,
 };
 
-use kogge_api::flux::Artifact;
+use kogge_api::flux::{Artifact, KeptRelease};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::{kustomization_of, release_of};
 use kogge_sync::{marks::is_unstaged, pod::runs_once};
@@ -81,6 +81,9 @@ pub struct Version {
     /// For a parent: the unstaged Secrets and ConfigMaps that it renders.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unstaged_objects: BTreeSet<ObjectKey>,
+    /// For a HelmRelease that has come from templates: the release that they were.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_release: Option<KeptRelease>,
 }
 
 impl Version {
@@ -116,7 +119,10 @@ impl Version {
         let has_other_files = |(id, own): (&String, &Artifact)| {
             other.sources.get(id).is_some_and(|it| it.digest != own.digest)
         };
-        self.content != other.content || is_replaced || self.sources.iter().any(has_other_files)
+        self.content != other.content
+            || self.kept_release != other.kept_release
+            || is_replaced
+            || self.sources.iter().any(has_other_files)
     }
 
     /// Whether only the artifacts of the sources may differ.

@@ -122,6 +122,12 @@ pub fn sources(cache: &Cache, parent: &Value) -> BTreeMap<String, Artifact> {
     keys.iter().filter_map(staged).collect()
 }
 
+/// The digest of the newest artifact of an owner's source.
+pub fn source_digest(cache: &Cache, owner: &Value) -> Option<String> {
+    let source = cache.unmanaged(source_keys(owner).first()?)?;
+    source["status"]["artifact"]["digest"].as_str().map(str::to_owned)
+}
+
 /// The artifacts of one source that results of [`sources`] need, also as the commits of their charts.
 pub fn artifacts_of<'a>(
     source: &ObjectKey,

@@ -74,7 +74,7 @@ async fn step(
         SwitchPhase::Marking => {
             all.find(|it| object::annotation(it, PRESERVE_ON_DELETION) != Some("true"))
         }
-        SwitchPhase::Releasing | SwitchPhase::Done => all.next(),
+        SwitchPhase::Releasing => all.next(),
         SwitchPhase::Claiming => {
             // No object changes, so a freeze that has begun since the request does not hold this.
             let admitted = to.admit(Change::Repair).map_err(|it| it.message().text)?;

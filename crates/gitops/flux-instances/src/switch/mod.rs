@@ -1,7 +1,8 @@
 //! Hands the running objects of a Kustomization or a HelmRelease from its templates to instances.
 //!
 //! The owner does not run meanwhile. `status.switch` records each phase, so a restart goes on:
-//! 1. `Marking`: the agents mark each copy as preserved. Until all have, the switch can still be given up.
+//! 1. `Marking`: the agents mark each copy as preserved, and the rollout stores the owner as it runs. Until then the
+//!    switch can still be given up.
 //! 2. `Claiming`: the instances' field manager gets the fields, and the clusters get Helm's records.
 //! 3. `Releasing`: the agents let the copies go. Only then does the hub delete the templates.
 //!
@@ -16,8 +17,8 @@ use std::time::Duration;
 use kogge_api::{
     Condition, ConditionStatus, Message, condition,
     flux::{
-        Switch,
-        SwitchPhase::{Claiming, Done, Marking, Releasing},
+        KeptRelease, Switch,
+        SwitchPhase::{Claiming, Marking, Releasing},
     },
     kind::HELM_CHART,
     reason, set_condition,
@@ -27,7 +28,11 @@ use kogge_engine::{cache::Cache, events::Event, runner::Requeue};
 use kogge_flux_core::{context::Fleet, live, stages};
 use kogge_model::{ObjectKey, command, object, shell::Command, well_known::SWITCH_TO_INSTANCES};
 use kogge_owners::{lineage::release_of, owner::Owner, switch::objects};
-use kogge_sync::{canonical, inventory::Id};
+use kogge_sync::{
+    canonical,
+    gate::{self, Change},
+    inventory::Id,
+};
 use serde_json::{Value, json};
 
 pub use self::{
@@ -48,11 +53,10 @@ pub fn command(owner: &ObjectKey) -> Command {
     command!("kogge switch {}/{} -n {}", owner.kind.to_lowercase(), owner.name, owner.namespace)
 }
 
-/// Whether a parent that has just switched gives each cluster the objects that it runs already. It then needs
-/// no stages.
-pub fn runs_as_templates_did(fleet: &dyn Fleet, cache: &Cache, parent: &Value) -> bool {
-    let parent = Owner::of(parent.clone());
-    parent.status.switch.as_ref().is_some_and(|it| it.inputs == inputs(fleet, cache, &parent))
+/// Whether the spec, the source and the overrides of an owner are those with which its switch has begun.
+pub fn is_as_requested(fleet: &dyn Fleet, cache: &Cache, owner: &Value) -> bool {
+    let owner = Owner::of(owner.clone());
+    owner.status.switch.as_ref().is_some_and(|it| it.inputs == inputs(fleet, cache, &owner))
 }
 
 fn inputs(fleet: &dyn Fleet, cache: &Cache, owner: &Owner) -> String {
@@ -71,7 +75,7 @@ impl Parents {
             return Ok(None);
         }
         let owner = Owner::of(stored.clone());
-        let running = owner.status.switch.as_ref().filter(|it| it.phase != Done);
+        let running = owner.status.switch.as_ref();
         if !is_asked {
             let Some(switch) = running else { return Ok(None) };
             return self.step(&owner, switch).await.map(|pause| Some(Some(pause)));
@@ -94,6 +98,9 @@ impl Parents {
         let Some(policy) = hub.fleet.instance_policy(&owner.stored) else {
             return self.refuse(owner, "no policy names it").await;
         };
+        // The source may change while the survey asks the clusters.
+        let inputs = inputs(&*hub.fleet, &hub.cache, owner);
+        let chart = stages::source_digest(&hub.cache, &owner.stored);
         let survey = self.survey(owner, &policy).await;
         let unstaged = survey.missing_rollout.iter().map(|it| format!("{it} does not select it"));
         if let Some(why) = survey.obstacles.iter().cloned().chain(unstaged).next() {
@@ -103,11 +110,13 @@ impl Parents {
             phase: Marking,
             start_time: (hub.now)(),
             objects: survey.objects.iter().map(|it| Id::of_key(it).to_string()).collect(),
-            inputs: if survey.is_uniform() {
-                inputs(&*hub.fleet, &hub.cache, owner)
-            } else {
-                String::new()
-            },
+            inputs: if survey.are_clusters_ahead { String::new() } else { inputs },
+            release: owner.status.history.first().filter(|_| owner.is_release()).map(|running| {
+                KeptRelease {
+                    version: running.version,
+                    chart_digest: chart.filter(|_| !survey.needs_upgrade()).unwrap_or_default(),
+                }
+            }),
             clusters: survey.clusters.into_iter().collect(),
         };
         self.report_step(owner, &switch, "has begun").await
@@ -118,21 +127,42 @@ impl Parents {
         let is_late = switch.start_time + MARKING_TIME < (self.hub.now)();
         let waits = match self.on_clusters(owner, switch).await {
             Ok(()) if switch.phase == Releasing => self.delete_templates(owner, switch).await?,
+            Ok(()) if switch.phase == Marking => self.awaited_rollout(owner, switch),
             done => done.err(),
+        };
+        let is_too_new = || {
+            self.awaited_rollout(owner, switch).is_some()
+                && !is_as_requested(&*self.hub.fleet, &self.hub.cache, &owner.stored)
         };
         let next = |phase| Switch { phase, ..switch.clone() };
         let written = match (switch.phase, &waits) {
             (Marking, _) if owner.is_deleting() => self.refuse(owner, "it was deleted").await,
+            (Marking, _) if is_too_new() => {
+                self.refuse(owner, "it has changed since the request").await
+            }
             (Marking, Some(why)) if is_late => self.refuse(owner, why).await,
             (_, Some(why)) => self.report_step(owner, switch, &format!("waits: {why}")).await,
             (Marking, None) => self.report_step(owner, &next(Claiming), "claims the objects").await,
             (Claiming, None) => {
                 self.report_step(owner, &next(Releasing), "waits for the agents").await
             }
-            (Releasing | Done, None) => self.finish(owner, switch).await,
+            (Releasing, None) => self.finish(owner).await,
         };
         written?;
         Ok(if waits.is_some() { CHECK } else { Duration::ZERO })
+    }
+
+    /// The reason to wait, unless the revision of each cluster has the owner. The cluster would get no instance.
+    fn awaited_rollout(&self, owner: &Owner, switch: &Switch) -> Option<String> {
+        let fleet = &*self.hub.fleet;
+        let clusters = fleet.clusters();
+        let mut own = clusters
+            .iter()
+            .filter(|it| !switch.inputs.is_empty() && switch.clusters.contains(&it.name));
+        own.find_map(|cluster| {
+            let staged = fleet.staged(&owner.stored, cluster).filter(|it| it.parent.is_none())?;
+            Some(format!("on {}: {}", cluster.name, staged.wait?.message().text))
+        })
     }
 
     /// Returns the reason to wait, unless all templates are gone.
@@ -144,7 +174,11 @@ impl Parents {
         let hub = &self.hub;
         // A stage would apply a deleted template again.
         if let Some(key) = objects(switch).find(|it| hub.fleet.is_in_stages(it)) {
-            return Ok(Some(format!("a rollout still has {key}")));
+            let closed = switch.clusters.iter().find_map(|cluster| {
+                let wait = gate::decide(&hub.fleet.standing(cluster), Change::Version).err()?;
+                Some(format!("on {cluster}: {}", wait.message().text))
+            });
+            return Ok(closed.or_else(|| Some(format!("a rollout still has {key}"))));
         }
         let mut present: Vec<ObjectKey> =
             objects(switch).filter(|it| hub.cache.get(it).is_some()).collect();
@@ -166,7 +200,7 @@ impl Parents {
     }
 
     /// Makes the owner a parent.
-    async fn finish(&self, owner: &Owner, switch: &Switch) -> Result<(), Error> {
+    async fn finish(&self, owner: &Owner) -> Result<(), Error> {
         let hub = &self.hub;
         let is_own_chart = |key: &ObjectKey| {
             HELM_CHART.matches(key)
@@ -197,10 +231,14 @@ impl Parents {
         ] {
             set_condition(&mut conditions, new, (hub.now)());
         }
-        let done = Switch { phase: Done, objects: Vec::new(), ..switch.clone() };
-        live::write_status(hub, &owner.key, json!({"conditions": conditions, "switch": done}))
-            .await?;
-        hub.events.record(Event::about(&owner.stored, false, SWITCHING, message.to_owned()));
+        live::write_status(hub, &owner.key, json!({"conditions": conditions})).await?;
+        let is_deleted = owner.is_deleting();
+        let message = if is_deleted {
+            "it was deleted during its switch, so its objects stay on the clusters"
+        } else {
+            message
+        };
+        hub.events.record(Event::about(&owner.stored, is_deleted, SWITCHING, message.to_owned()));
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use kogge_api::{condition, reason};
 use kogge_engine::{bindings, cache::Cache};
 use kogge_flux_core::{
-    context::Context,
+    context::{Context, InRollout},
     destination::{Destination, Place, Writer},
     stages,
 };
@@ -38,24 +38,26 @@ pub struct Survey {
     pub clusters: BTreeSet<String>,
     /// By cluster: the instance as it would be without overrides and variables, and as it will be.
     pub instances: BTreeMap<String, [Value; 2]>,
+    /// The rollout of the templates or of the owner.
+    pub rollout: Option<InRollout>,
     /// The rollout of the templates, if it does not select the owner. The instances would have no stages.
     pub missing_rollout: Option<ObjectKey>,
     /// Each one is a clause that can follow "since".
     pub obstacles: Vec<String>,
-    /// The owner's newest version is not that of the clusters. The instances bring it after the switch.
-    pub has_newer_version: bool,
-    /// The signs that templates and clusters are not at rest. They count unless the clusters have switched before.
+    /// A change of the owner waits for its hooks to be staged. It follows as the next revision.
+    pub has_held_change: bool,
+    /// The clusters have switched before a restore of the hub, which does not know their version. Each gets its
+    /// instance only with its stage.
+    pub are_clusters_ahead: bool,
+    /// The signs that templates and clusters are not at rest. They count unless the clusters are ahead.
     unrest: Vec<String>,
-    /// Some object is not on all clusters of the policy.
-    has_gaps: bool,
 }
 
 impl Survey {
-    /// Whether each instance renders the objects that its cluster has as templates.
-    pub fn is_uniform(&self) -> bool {
-        !self.has_gaps
-            && !self.has_newer_version
-            && self.instances.values().all(|[plain, own]| plain["spec"] == own["spec"])
+    /// Whether an instance of a HelmRelease asks for another release than the one that runs.
+    pub fn needs_upgrade(&self) -> bool {
+        self.has_held_change
+            || self.instances.values().any(|[plain, own]| plain["spec"] != own["spec"])
     }
 }
 
@@ -125,7 +127,7 @@ impl Parents {
                 Probed::Free => {}
                 Probed::Switched => {
                     survey.unrest.clear();
-                    survey.has_newer_version = true;
+                    survey.are_clusters_ahead = true;
                 }
                 Probed::Obstacle(why) => survey.obstacles.push(format!("on {cluster}: {why}")),
             }
@@ -193,7 +195,7 @@ impl Survey {
             && status.history.first().is_some_and(ReleaseVersion::is_deployed)
         {
             // The switch is the way out of this hold, and Helm has not begun.
-            self.has_newer_version = true;
+            self.has_held_change = true;
         } else if !object::is_true(&owner.stored, condition::READY) {
             self.unrest.push("it is not ready".to_owned());
         } else if owner.has_new_spec() || stages::has_new_revision(&hub.cache, owner) {
@@ -206,8 +208,6 @@ impl Survey {
     fn add_copies(&mut self, hub: &Context, owner: &Owner, key: &ObjectKey) {
         let stored = hub.cache.value(key).unwrap_or_default();
         let placed = hub.fleet.placed(key);
-        let is_hook = object::annotation(&stored, HELM_HOOK).is_some();
-        self.has_gaps |= !is_hook && self.instances.keys().any(|it| !placed.contains_key(it));
         self.clusters.extend(placed.keys().cloned());
         let writer = release_of(&stored).or_else(|| kustomization_of(&stored));
         let is_foreign = |template: &&ObjectKey| !self.objects.contains(template);
@@ -251,6 +251,7 @@ impl Survey {
             self.obstacles
                 .push(format!("instances follow one rollout, and it has several: {names}"));
         }
+        self.rollout = all.pop_first();
     }
 
     fn add_scalers(&mut self, hub: &Context) {

@@ -51,7 +51,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    releases::{Rendered, Renderer, hidden_values, reinstall},
+    releases::{Rendered, Renderer, hidden_values, kept_release, reinstall},
     side::{Expanded, Owner, Side},
 };
 
@@ -294,7 +294,11 @@ impl Preview {
                 self.obstacles.extend(found.map(|it| (origin.clone(), it)));
             } else if HELM_RELEASE.matches(key) {
                 let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
-                let warnings = [reinstall(versions), hidden_values(versions[1], &both)];
+                let warnings = [
+                    reinstall(versions),
+                    kept_release(versions),
+                    hidden_values(versions[1], &both),
+                ];
                 self.obstacles
                     .extend(warnings.into_iter().flatten().map(|it| (origin.clone(), it)));
                 let rendered = match reinstall(versions) {

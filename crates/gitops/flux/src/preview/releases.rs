@@ -172,6 +172,13 @@ impl<'a> Renderer<'a> {
             planned = self.template(new.template.clone()).await.map_err(refuse)?;
             planned_input = Some(new.template);
         }
+        let is_kept = |it: &Template| InstanceStage::kept_release(&it.release.metadata).is_some();
+        if let Some((old, new)) = old.as_ref().zip(planned_input.as_ref())
+            && (is_kept(&old.template) || is_kept(new))
+        {
+            let hooks = if is_kept(new) { Vec::new() } else { planned.hooks };
+            return Ok(Rendered { hooks, ..Rendered::default() });
+        }
         let Some(mut old) = old else {
             return Ok(Rendered {
                 objects: [Objects::new(), planned.objects],
@@ -245,6 +252,21 @@ pub(super) fn hidden_values(release: Option<&Value>, both: &[Expanded; 2]) -> Op
     Some(Obstacle::Waits(format!(
         "not fully planned: its values from Secret {} change",
         changed.name
+    )))
+}
+
+/// The warning for a step from or to a release that was taken over from templates. No render gives that release.
+pub(super) fn kept_release(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
+    let [old, new] = versions.map(|it| Some(InstanceStage::of(it?)?.kept_release));
+    let step = match old.zip(new)? {
+        (Some(_), None) => "Helm upgrades the release from before the switch",
+        (None, Some(_)) => {
+            "Helm rolls back to the release from before the switch, with its rollback hooks"
+        }
+        _ => return None,
+    };
+    Some(Obstacle::Waits(format!(
+        "not fully planned: {step}; its objects are not compared, and some may be deleted"
     )))
 }
 
@@ -337,6 +359,7 @@ fn input(
         RENDERED.map(|it| &manifest["spec"][it]),
         [wanted, json!(values), source_object["spec"].clone()],
         (digest, &version, &apis),
+        InstanceStage::kept_release(&release.metadata),
     ]);
     let hash = canonical::hash(&canonical::bytes(&hash));
     let template = Template { release, chart: Vec::new(), values, version, apis };

@@ -5,11 +5,12 @@
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
-use kogge_api::flux::Kustomization;
+use kogge_api::flux::{Artifact, Kustomization};
 use kogge_flux_core::{
     artifacts::git::Git,
     context::{Context, Versions},
     destination::{inputs, sharing},
+    stages,
 };
 use kogge_flux_instances::{Parents, switch::helm_records};
 use kogge_flux_kustomizations::{Obstacle, restore};
@@ -36,6 +37,8 @@ pub struct Planned {
     pub hooks: Vec<ObjectKey>,
     /// Inputs that the instance reads on its cluster change these objects, or this release.
     pub changed_by_inputs: Vec<ObjectKey>,
+    /// The version of the instance's chart, if the release has another one.
+    pub other_chart: Option<String>,
 }
 
 /// `real` has the owner's templates as their author wrote them. The result is by cluster.
@@ -62,18 +65,42 @@ pub async fn plan(
     let scratch = tempfile::tempdir()?;
     let sides = [(); 2].map(|()| Side::new(hub.clone(), git.clone(), scratch.path()));
     let mut renderer = Renderer::new(&sides, Versions::Newest);
+    let other_chart =
+        if survey.has_held_change { Ok(None) } else { other_chart(&sides[0], &owner).await };
     for (cluster, instances) in &survey.instances {
         let planned = match &stored {
             Some(stored) => {
-                let is_new = !survey.clusters.contains(cluster);
-                of_release(&mut renderer, instances, (!is_new).then_some(stored), cluster, &real)
-                    .await
+                let running = Some(stored).filter(|_| survey.clusters.contains(cluster));
+                let planned = of_release(&mut renderer, instances, running, cluster, &real).await;
+                let other = other_chart.clone();
+                planned.and_then(|it| Ok(Planned { other_chart: other?, ..it }))
             }
             None => of_kustomization(&sides[0], instances, &real).await,
         };
         all.insert(cluster.clone(), planned);
     }
     Ok((survey, all))
+}
+
+/// Instances build a chart of their own from the present source. Returns its version, unless it is the running chart.
+async fn other_chart(side: &Side, owner: &Owner) -> Result<Option<String>, String> {
+    let key = stages::source_keys(&owner.stored).into_iter().next();
+    let key = key.filter(|_| !owner.stored["spec"]["chart"].is_null());
+    let Some(mut chart) = key.and_then(|it| side.hub.cache.value(&it)) else { return Ok(None) };
+    let running = Artifact::deserialize(chart["status"]["artifact"].take()).unwrap_or_default();
+    // The generation is part of the version of a chart with `valuesFiles`.
+    chart["metadata"]["generation"] = 1.into();
+    let built = side.charts.preview(chart, None).await?;
+    if built.version != running.revision {
+        Ok(Some(built.version))
+    } else if kogge_fetch::digest(&built.archive) == running.digest {
+        Ok(None)
+    } else {
+        Err(format!(
+            "the files of its chart have changed since version {} was released; raise that version or revert them",
+            built.version
+        ))
+    }
 }
 
 /// Gives the objects of a render the keys that they have among the real ones.
@@ -134,6 +161,7 @@ async fn of_release(
         objects: changed(real, objects),
         hooks: hooks.iter().map(ObjectKey::of).collect(),
         changed_by_inputs: Vec::from_iter(parent.filter(|_| has_other_inputs)),
+        other_chart: None,
     })
 }
 
@@ -159,7 +187,7 @@ async fn of_kustomization(
     let restarted = applied.filter(|(_, [now, next])| now.is_some() && pods(now) != pods(next));
     Ok(Planned {
         objects: changed(real, renders),
-        hooks: Vec::new(),
         changed_by_inputs: restarted.map(|(key, _)| key).collect(),
+        ..Planned::default()
     })
 }

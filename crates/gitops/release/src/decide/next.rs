@@ -30,6 +30,16 @@ pub(super) enum Next {
 
 /// Decides the next step, and removes the entries of the history that are no longer needed.
 pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) -> Next {
+    let Some(kept) = seen.wanted.and_then(|it| it.kept_version) else {
+        return towards_wanted(draft, seen, is_forced);
+    };
+    match towards_wanted(draft, seen, false) {
+        Next::Run(Action::Install | Action::Upgrade) => Next::Run(Action::Rollback(kept)),
+        other => other,
+    }
+}
+
+fn towards_wanted(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) -> Next {
     let it = seen.release;
     let latest = seen.storage.latest.as_ref();
     let installed = latest.filter(|it| it.status != "uninstalled");

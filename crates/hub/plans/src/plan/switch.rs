@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, io};
 
 use kogge_agent::link::Work;
 use kogge_flux::{
-    Git,
+    Git, InRollout,
     preview::switch::{self, Planned, Survey, selector},
 };
 use kogge_model::{
@@ -20,7 +20,10 @@ use kogge_owners::{
 use kogge_placement::Policy;
 use kogge_plan::{Action, Change, Field, Hook, Plan, Remark, list};
 use kogge_stages::fleet::flux_context;
-use kogge_state::{policies, rollouts::revision::owner_of};
+use kogge_state::{
+    policies,
+    rollouts::{APPROVING_VERBS, revision::owner_of},
+};
 use kogge_sync::{pod::runs_once, strip::strip};
 use serde_json::Value;
 use tokio::runtime::Handle;
@@ -55,6 +58,15 @@ pub(super) async fn plan(
     if let Some(rollout) = &survey.missing_rollout {
         add_selector(reader, rollout, &owner, &mut plan);
     }
+    if let Some(InRollout { rollout, .. }) = survey.rollout.as_ref().filter(|it| it.has_approval)
+        && !APPROVING_VERBS.iter().any(|verb| reader.may(verb, rollout))
+    {
+        plan.errors.push(Remark::new(
+            key,
+            format!("a switch reaches all stages, and you may not approve {rollout}"),
+        ));
+    }
+    let mut other_chart = None;
     let mut hooks: BTreeMap<ObjectKey, Vec<String>> = BTreeMap::new();
     for (cluster, planned) in clusters {
         match planned {
@@ -63,25 +75,51 @@ pub(super) async fn plan(
                     hooks.entry(hook.clone()).or_default().push(cluster.clone());
                 }
                 add_cluster(reader, &owner, &survey, &cluster, &planned, &mut plan);
+                other_chart = planned.other_chart;
             }
             Err(why) => plan.errors.push(Remark::new(key, format!("on {cluster}: {why}"))),
         }
     }
     plan.hooks.extend(hooks.into_iter().map(|(object, clusters)| Hook { object, clusters }));
     if plan.errors.is_empty() {
-        if survey.has_newer_version {
-            let warning = "its newest change follows, with its hooks, and is not part of this plan";
-            plan.warnings.push(Remark::new(key, warning));
-        }
-        if !survey.is_uniform() {
-            let warning = "under a rollout, each cluster gets its instance only with its stage, and has no repair until then";
-            plan.warnings.push(Remark::new(key, warning));
-        }
-        let warning =
-            "its workloads will no longer move when a cluster fails, and there is no switch back";
-        plan.warnings.push(Remark::new(key, warning));
+        let changes =
+            plan.clusters.iter().flat_map(|it| &it.changes).any(|it| it.action != Action::TakeOver);
+        let warnings = warnings(&owner, &survey, other_chart, changes);
+        plan.warnings.extend(warnings.into_iter().map(|it| Remark::new(key, it)));
     }
     Ok(plan)
+}
+
+fn warnings(
+    owner: &Owner,
+    survey: &Survey,
+    other_chart: Option<String>,
+    has_changes: bool,
+) -> Vec<String> {
+    let mut all = Vec::new();
+    let is_staged = survey.rollout.is_some();
+    let upgrades = owner.is_release() && (survey.needs_upgrade() || other_chart.is_some());
+    all.extend(
+        other_chart.map(|it| {
+            format!("the instances build version {it} of its chart, so Helm upgrades them")
+        }),
+    );
+    if survey.are_clusters_ahead {
+        all.push("its newest change follows, and is not part of this plan; under a rollout, each cluster gets its \
+            instance only with its stage, and has no repair until then".to_owned());
+    } else if upgrades && is_staged {
+        all.push("an upgrade with its hooks follows as the next revision; until its stage, a cluster keeps the release \
+            without repair".to_owned());
+    } else if has_changes && is_staged {
+        all.push(
+            "these changes reach all clusters at once, without stages and approvals".to_owned(),
+        );
+    }
+    all.push(
+        "its workloads will no longer move when a cluster fails, and there is no switch back"
+            .to_owned(),
+    );
+    all
 }
 
 /// The policy that names the owner, or else the one that places its templates.
@@ -174,7 +212,11 @@ fn add_cluster(
         let data = action == Action::Delete && kogge_sync::data::may_be_data(key);
         changes.push(Change { data, ..Change::new(action, key.clone()) });
     }
-    for key in planned.changed_by_inputs.iter().filter(|_| !survey.has_newer_version) {
+    for key in planned
+        .changed_by_inputs
+        .iter()
+        .filter(|_| !survey.has_held_change && !survey.are_clusters_ahead)
+    {
         if !changes.iter().any(|it| it.object == *key && it.action == Action::Change) {
             changes.retain(|it| it.object != *key);
             changes.push(Change::new(Action::Change, key.clone()));
@@ -183,6 +225,13 @@ fn add_cluster(
             );
             plan.warnings.push(Remark::new(key, why));
         }
+    }
+    // No stage holds the upgrade, so the command must stop for it.
+    if planned.other_chart.is_some()
+        && survey.rollout.is_none()
+        && !changes.iter().any(|it| it.object == owner.key)
+    {
+        changes.push(Change::new(Action::Change, owner.key.clone()));
     }
     for change in &mut changes {
         let key = &change.object;

@@ -63,6 +63,8 @@ impl RolloutController {
                 let Some(now) = present.objects.get(key) else { continue };
                 let next = if now.is_unstaged {
                     stored.differs_from(now).then(|| in_place_of(stored, now))
+                } else if stored.kept_release.is_some() {
+                    self.is_as_kept(key, [revision, present]).then(|| in_place_of(stored, now))
                 } else {
                     let compared = Compared {
                         rollout: rollout.key.clone(),
@@ -77,6 +79,18 @@ impl RolloutController {
             }
         }
         found
+    }
+
+    /// Whether the present spec and chart of a HelmRelease give the release that a revision keeps.
+    fn is_as_kept(&self, key: &ObjectKey, [revision, present]: [&Revision; 2]) -> bool {
+        let [stored, now] = [revision, present].map(|it| &it.objects[key]);
+        now.kept_release.is_none()
+            && now.has_content_of(stored)
+            && revision.overrides.candidates(key) == present.overrides.candidates(key)
+            && stored
+                .kept_release
+                .as_ref()
+                .is_some_and(|it| self.has_kept_chart(key, it) == Some(true))
     }
 
     /// The next version of a parent in a stored revision, if it has to change.

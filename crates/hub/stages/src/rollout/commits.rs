@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use kogge_api::rollout::{RevisionCommit, RolloutStatus};
 use kogge_flux::stages::commits::{SourceRevision, is_applying};
 use kogge_model::{ObjectKey, locks, text::cut};
-use kogge_owners::{lineage::MAX_DEPTH, owner::Owner};
+use kogge_owners::{lineage::MAX_DEPTH, owner::Owner, switch};
 use kogge_state::rollouts::{
     Rollout, numbers,
     revision::{Revision, Version, owner_of},
@@ -49,7 +49,11 @@ impl RolloutController {
                 continue;
             }
             let last = || versions.into_iter().flatten().next().map(Version::object);
-            keys.extend(cache.unmanaged(key).or_else(last).as_ref().and_then(owner_of));
+            let owner = cache.unmanaged(key).or_else(last).as_ref().and_then(owner_of);
+            // A switch brings no commit to the clusters, although its owner may have tried one.
+            if !owner.iter().chain([key]).any(|it| switch::running(cache, it).is_some()) {
+                keys.extend(owner);
+            }
         }
         let with_writers = |key: &ObjectKey| {
             let writer = |below: &Owner| Owner::find(cache, &owner_of(&below.stored)?);

@@ -1,7 +1,7 @@
 //! Runs staged rollouts: stores a revision for each change, and assigns it to one stage after the
 //! other. `works/staged` renders the assigned revisions.
 //!
-//! Reading order: `snapshot` builds a revision, and `amend` updates the stored ones. `gate`,
+//! Reading order: `snapshot` builds a revision with `switched`, and `amend` updates the stored ones. `gate`,
 //! `readings` and `arrival` fill `observed`. [`decide`]
 //! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters, and `restored`
 //! the end of a recovery. This file reads and writes around them. The invariants are in
@@ -18,6 +18,7 @@ mod observed;
 mod readings;
 mod restored;
 mod snapshot;
+mod switched;
 #[cfg(test)]
 mod tests;
 mod undo;

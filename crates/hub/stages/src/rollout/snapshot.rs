@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_engine::cache::Object;
-use kogge_flux::{runs_as_templates_did, stages};
+use kogge_flux::stages;
 use kogge_model::{ObjectKey, object, text::first_lines, well_known::UNSTAGED_HOOKS};
 use kogge_owners::switch;
 use kogge_placement::overrides::OverridePolicy;
@@ -24,7 +24,6 @@ use super::{
     RolloutController,
     observed::{MAX_LISTED_CHANGES, Presence},
 };
-use crate::fleet::FluxFleet;
 
 impl RolloutController {
     pub(super) fn snapshot(&self, rollout: &Rollout) -> Revision {
@@ -34,15 +33,8 @@ impl RolloutController {
         let mut objects = BTreeMap::new();
         let mut policies = BTreeSet::new();
         for (key, parent) in self.parents(rollout) {
-            let mut version = Version::of(stages::content(&parent));
-            version.sources = stages::sources(cache, &parent);
-            version.is_new = match newest.and_then(|it| it.objects.get(&key)) {
-                Some(known) => known.is_new,
-                None => {
-                    stages::instances(cache, &key).is_empty()
-                        && !runs_as_templates_did(&FluxFleet::of(&self.state()), cache, &parent)
-                }
-            };
+            let known = newest.and_then(|it| it.objects.get(&key));
+            let Some(version) = self.version_of_parent(&parent, known) else { continue };
             objects.insert(key, version);
             policies.extend(self.overrides_of(&parent));
         }
@@ -88,6 +80,25 @@ impl RolloutController {
         Revision::new(objects, policies.collect()).with_checks(checks.collect())
     }
 
+    /// `known` is its version in the newest revision.
+    fn version_of_parent(&self, parent: &Value, known: Option<&Version>) -> Option<Version> {
+        if !stages::is_staged_parent(parent) {
+            return self.version_in_switch(parent, known);
+        }
+        let cache = &self.hub.cache;
+        let key = ObjectKey::of(parent);
+        let mut version = Version::of(stages::content(parent));
+        if let Some(known) = known.filter(|it| it.has_content_of(&version))
+            && known.kept_release.as_ref().is_some_and(|it| self.has_kept_chart(&key, it).is_none())
+        {
+            return Some(known.clone());
+        }
+        version.sources = stages::sources(cache, parent);
+        version.is_new =
+            known.map_or_else(|| stages::instances(cache, &key).is_empty(), |it| it.is_new);
+        Some(version)
+    }
+
     /// Names the parts of a revision that wait for no stage.
     pub(super) fn unstaged(&self, revision: Option<&Revision>) -> Vec<String> {
         let Some(revision) = revision else { return Vec::new() };
@@ -116,7 +127,7 @@ impl RolloutController {
         if is_gone { Presence::Gone } else { Presence::Removed }
     }
 
-    /// The Kustomizations and HelmReleases of a rollout that have instances.
+    /// The Kustomizations and HelmReleases of a rollout that have instances, or switch to them.
     fn parents(&self, rollout: &Rollout) -> Vec<(ObjectKey, Value)> {
         let cache = &self.hub.cache;
         let keys = cache.keys(|(group, kind)| policies::is_parent_kind(group, kind)).into_iter();
@@ -125,7 +136,7 @@ impl RolloutController {
             self.hub.rollouts.of(key, Some(parent)).is_some_and(|it| it.key == rollout.key)
         };
         stored
-            .filter(stages::is_staged_parent)
+            .filter(|it| stages::is_staged_parent(it) || !it["status"]["switch"].is_null())
             .map(|it| (ObjectKey::of(&it), it))
             .filter(is_own)
             .collect()

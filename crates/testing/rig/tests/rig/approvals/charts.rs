@@ -14,7 +14,7 @@ use crate::{
     mixed_histories::host::{self, Host},
 };
 
-const RELEASE: &str = "helmrelease app -n kogge-system";
+pub(super) const RELEASE: &str = "helmrelease app -n kogge-system";
 
 const WEB: &str = "apiVersion: apps/v1
 kind: Deployment
@@ -43,10 +43,10 @@ spec:
 {{- end }}
 ";
 
-struct Fleet {
-    host: Host,
-    hub: Api,
-    repository: Repository,
+pub(super) struct Fleet {
+    pub host: Host,
+    pub hub: Api,
+    pub repository: Repository,
 }
 
 impl Fleet {
@@ -56,7 +56,7 @@ impl Fleet {
     }
 
     /// `objects` is the chart's template beside that of `web`.
-    fn with_or_skip(way: Way, more: &str, objects: &str) -> Option<Self> {
+    pub fn with_or_skip(way: Way, more: &str, objects: &str) -> Option<Self> {
         helm_or_skip()?;
         let repository = Repository::with(&[
             ("chart/Chart.yaml", "{apiVersion: v2, name: chart, version: 1.0.0}"),
@@ -82,7 +82,7 @@ spec: {{interval: 10m, targetNamespace: default, values: {{tag: '1'}}, {more} ch
     }
 
     /// `canary` has further fields of the first stage.
-    fn add_stages(&self, canary: &str) {
+    pub fn add_stages(&self, canary: &str) {
         self.hub.apply(format!(
             "{{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {{name: all}}, spec: {{
               stages: [{{name: canary, targetCluster: {{clusterNames: [member1]}}, {canary}}},
@@ -93,25 +93,25 @@ spec: {{interval: 10m, targetNamespace: default, values: {{tag: '1'}}, {more} ch
         self.reports("revision 1 is on all stages");
     }
 
-    fn set(&self, values: &Value) {
+    pub fn set(&self, values: &Value) {
         self.hub.patch(RELEASE, json!({"spec": {"values": values}}));
     }
 
     #[track_caller]
-    fn shows_release(&self, text: &str) {
+    pub fn shows_release(&self, text: &str) {
         self.hub.shows(format!("get {RELEASE}"), text);
     }
 
     #[track_caller]
-    fn reports(&self, text: &str) {
+    pub fn reports(&self, text: &str) {
         self.hub.shows(format!("get {ALL} -o jsonpath={{.status.conditions[*].message}}"), text);
     }
 
-    fn on_clusters(&self, query: &str) -> [String; 2] {
+    pub fn on_clusters(&self, query: &str) -> [String; 2] {
         [0, 1].map(|at| self.host.cluster(at).get(query))
     }
 
-    fn images(&self) -> [String; 2] {
+    pub fn images(&self) -> [String; 2] {
         self.on_clusters("deploy web -o jsonpath={.spec.template.spec.containers[0].image}")
     }
 
@@ -268,85 +268,49 @@ fn plan_names_a_changed_hook_and_invents_no_defaults() {
     assert!(tagged.contains("web:2") && !tagged.contains("(none)"), "{tagged}");
 }
 
-/// The hook and the chart each generate a password. Only the chart's own outlasts an upgrade.
-const PASSWORDS: &str = r#"{{- $old := lookup "v1" "Secret" .Release.Namespace "db" }}
-apiVersion: v1
-kind: Secret
-metadata: {name: db}
-data: {password: {{ dig "data" "password" (randAlphaNum 16 | b64enc) $old }}}
----
-apiVersion: v1
-kind: Secret
-metadata: {name: root, annotations: {helm.sh/hook: pre-install}}
-stringData: {password: {{ randAlphaNum 16 | quote }}}
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: data}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: db}
-spec:
-  selector: {matchLabels: {app: db}}
-  template:
-    metadata: {labels: {app: db}}
-    spec:
-      containers: [{name: db, image: db}]
-      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+#[test]
+fn stage_has_its_timeout_during_the_first_run_of_helm() {
+    let Some(fleet) = Fleet::or_skip(Way::Instances, "timeout: 30m,") else { return };
+    fleet.add_stages("timeout: 5s");
+    let mut second: Value =
+        serde_json::from_str(&fleet.hub.get(format!("{RELEASE} -o json"))).unwrap();
+    second["metadata"] = json!({"name": "second", "namespace": "kogge-system"});
+    second["spec"]["values"]["tag"] = "sim-missing-image".into();
+    second["spec"]["targetNamespace"] = "second".into();
+    second["spec"]["install"] = json!({"createNamespace": true});
+    second["status"].take();
+    fleet.hub.apply(policy("second", "", ""));
+    fleet.hub.apply(second);
+    fleet.reports("stage canary is not healthy after 5s");
+}
+
+#[test]
+fn finished_hook_does_not_keep_the_volume_of_a_removed_instance() {
+    let objects = "{apiVersion: v1, kind: PersistentVolumeClaim,
+  metadata: {name: data, finalizers: [kubernetes.io/pvc-protection]},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+{{- range list \"data\" \"other\" }}
 ---
 apiVersion: batch/v1
 kind: Job
-metadata: {name: migrate, annotations: {helm.sh/hook: 'pre-install,pre-upgrade'}}
+metadata: {name: {{ . }}, annotations: {helm.sh/hook: post-install}}
 spec:
   template:
     metadata: {annotations: {kogge.dev/sim-duration: 1s}}
-    spec: {restartPolicy: Never, containers: [{name: job, image: 'job:{{ .Values.tag }}'}]}
-"#;
-
-const SWITCH: &str = "switch helmrelease/app -n kogge-system";
-const MIGRATION: &str = "job migrate -o jsonpath={.spec.template.spec.containers[0].image}";
-
-impl Fleet {
-    fn passwords(&self) -> [String; 2] {
-        self.on_clusters("secrets db root -o jsonpath={.items[*].data.password}")
+    spec:
+      restartPolicy: Never
+      containers: [{name: job, image: job}]
+      volumes: [{name: it, {{ if eq . \"data\" }}persistentVolumeClaim: {claimName: data}{{ else }}emptyDir: {}{{ end }} }]
+{{- end }}
+";
+    let Some(fleet) = Fleet::with_or_skip(Way::Instances, "install: {disableWait: true},", objects)
+    else {
+        return;
+    };
+    assert_eq!(fleet.jobs(), ["data other", "data other"]);
+    fleet.hub.delete(format!("{RELEASE} --wait=false"));
+    for at in [0, 1] {
+        fleet.host.cluster(at).wait_gone("get job data");
     }
-
-    fn uids(&self, kind: &str) -> [String; 2] {
-        self.on_clusters(&format!("{kind} -o jsonpath={{.items[*].metadata.uid}}"))
-    }
-}
-
-#[test]
-fn switch_runs_no_hook_restarts_no_pod_and_keeps_the_passwords() {
-    let Some(fleet) = Fleet::with_or_skip(Way::Templates, "", PASSWORDS) else { return };
-    fleet.add_stages("");
-    let state = || [fleet.passwords(), fleet.uids("pods"), fleet.uids("jobs"), fleet.uids("pvc")];
-    let before = state();
-    let printed = fleet.hub.kogge(SWITCH).ok();
-    assert!(
-        printed.contains("12 to take over.") && printed.ends_with("2 of 2 clusters\n"),
-        "{printed}"
-    );
-    fleet.host.pass(15);
-    assert_eq!(state(), before);
-    assert_eq!(fleet.hub.get("secrets -A -l owner=helm -o name"), "");
-}
-
-#[test]
-fn switch_ends_the_hold_of_a_hook_and_the_migration_waits_for_its_stage() {
-    let Some(fleet) = Fleet::with_or_skip(Way::Templates, "", PASSWORDS) else { return };
-    fleet.add_stages("");
-    let state = || [fleet.passwords(), fleet.uids("pvc")];
-    let before = state();
-    fleet.set(&json!({"tag": "2"}));
-    fleet.shows_release(&format!("kogge {SWITCH}"));
-    fleet.hub.kogge(SWITCH).ok();
-    fleet.reports(WAITS);
-    assert_eq!(fleet.on_clusters(MIGRATION), ["job:2", "job:1"]);
-    let preview = fleet.hub.kogge("rollout approve all --cluster-wide").ok();
-    assert!(preview.contains("Hooks that will run"), "{preview}");
-    fleet.host.cluster(1).shows("get deploy web -o wide", "web:2");
-    assert_eq!(state(), before);
+    assert_eq!(fleet.jobs(), ["other", "other"]);
 }

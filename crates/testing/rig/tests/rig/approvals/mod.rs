@@ -1,5 +1,6 @@
 //! While a stage waits for an approval, nothing of that revision has happened on its clusters.
 
+mod chart_switch;
 mod charts;
 mod previews;
 mod removals;

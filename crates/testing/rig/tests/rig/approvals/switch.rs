@@ -130,11 +130,8 @@ fn override_of_a_template_stops_the_switch_until_the_instance_has_it_too() {
     let parent = "apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: app";
     shop.hub.apply(override_of("new", parent, "/spec/images", "[{name: web, newTag: eu}]"));
     shop.hub.kogge(SWITCH).ok();
-    // The hub cannot tell such an override from a new release.
-    reports(&shop, WAITS);
-    shop.hub.lacks("kustomization app.member2 -n kogge-system");
-    ask(&shop.hub, ALL, Approve);
     shop.shows_ready("app", "2 of 2 clusters");
+    shop.rig.pass_seconds(30);
     assert_eq!(running(&shop), before);
 }
 
@@ -202,8 +199,8 @@ fn account_needs_its_rights_on_the_clusters_first() {
     shop.hub.kogge(SWITCH).ok();
 }
 
-/// Names the Kustomization in a policy and in the rollout, and asks as the command does.
-fn request(shop: &Shop) {
+/// Names the Kustomization in a policy and in the rollout.
+fn select(shop: &Shop) {
     shop.hub.apply(policy("app", "", ""));
     shop.hub.patch(
         ALL,
@@ -211,6 +208,11 @@ fn request(shop: &Shop) {
         {"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization"}]}}"#,
     );
     shop.shows_condition("app", "Instances", "kogge switch kustomization/app -n kogge-system");
+}
+
+/// Asks as the command does.
+fn request(shop: &Shop) {
+    select(shop);
     shop.hub.annotate(APP, REQUEST);
 }
 
@@ -247,13 +249,67 @@ fn commit_during_the_switch_waits_for_the_approval() {
     let revision = status(&shop.hub, ALL).revision;
     shop.commit("app", &files("2"));
     request(&shop);
-    shop.shows_condition("app", "Instances", "Switching");
+    shop.hub.shows(format!("get {APP} -o jsonpath={{.status.switch.phase}}"), "Releasing");
     // The source fetches the commit now, and not at its interval.
     shop.hub.annotate("gitrepository shop -n kogge-system", "reconcile.fluxcd.io/requestedAt=now");
     reports(&shop, WAITS);
     assert!(status(&shop.hub, ALL).revision > revision);
-    shop.shows_ready("app.member1", "ReconciliationSucceeded");
+    shop.shows_ready("app.member2", "ReconciliationSucceeded");
     assert_eq!(tags(&shop), ["2", "1"]);
+    let preview = shop.hub.kogge("rollout approve all --cluster-wide --dry-run").ok();
+    assert!(preview.contains(r#""web:1" -> "web:2""#) && !preview.contains("create"), "{preview}");
+    ask(&shop.hub, ALL, Undo);
+    reports(&shop, "the clusters are back on revision");
+    assert_eq!(tags(&shop), ["1", "1"]);
+}
+
+#[test]
+fn fields_that_others_have_added_to_a_template_stay() {
+    if kubectl::or_skip(kubectl::Version::V1_37).is_none() {
+        return;
+    }
+    let shop = start();
+    let container = json!({"name": "web", "env": [{"name": "HAND", "value": "yes"}]});
+    let additions = [
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"more": "eA=="}}),
+        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
+            "spec": {"template": {"spec": {"containers": [container]}}}}),
+    ];
+    for addition in additions {
+        shop.hub.kubectl_with("apply --server-side --field-manager=rotator", addition).ok();
+    }
+    reports(&shop, WAITS);
+    ask(&shop.hub, ALL, Approve);
+    reports(&shop, "is on all stages");
+    let before = running(&shop);
+    shop.hub.kogge(SWITCH).ok();
+    shop.rig.pass(Duration::from_mins(11));
+    assert_eq!(running(&shop), before);
+    assert_eq!(shop.rig.cluster("member2").get("secret db -o jsonpath={.data.more}"), "eA==");
+}
+
+#[test]
+fn switch_needs_the_right_to_approve() {
+    if kubectl::or_skip(kubectl::Version::V1_37).is_none() {
+        return;
+    }
+    let shop = start();
+    select(&shop);
+    let grant = |name: &str, group: &str, verbs: &str| {
+        shop.hub.apply(format!(
+            "{{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {{name: {name}}},
+              rules: [{{apiGroups: ['{group}'], resources: ['*'], verbs: [{verbs}]}}]}}\n{}",
+            binding("", name, "kind: User, name: sam")
+        ));
+    };
+    grant("reader", "*", "get, list, watch");
+    grant("developer", "kustomize.toolkit.fluxcd.io", "patch");
+    let sam = shop.hub.as_user("sam");
+    let printed = sam.kogge(SWITCH);
+    assert!(printed.out.contains("you may not approve"), "{printed:?}");
+    sam.kubectl(format!("annotate {APP} {REQUEST}")).fails("sam may not approve");
+    grant("approver", "kogge.dev", "operate");
+    sam.kogge(SWITCH).ok();
 }
 
 #[test]

@@ -81,12 +81,14 @@ fn release(fleet: &Fleet, values: &str) -> Result<()> {
     commit(fleet, &[("chart/values.yaml", values)]).map(drop)
 }
 
-/// Waits until a cluster runs a version, and its migration has run for exactly these versions.
+/// Waits until a cluster runs only one version, and its migration has run for exactly these versions.
 fn runs(fleet: &Fleet, cluster: &str, version: u8, migrations: &str) -> Result<()> {
     let read = "kubectl -n ledger exec deploy/ledger -- sh -c 'echo $VERSION: $(cat /data/runs)'";
     wait("the cluster has the version", || {
         let found = fleet.on(cluster, read)?;
         ensure!(found == format!("{version}: {migrations}"), "{cluster} has {found}");
+        let pods = fleet.on(cluster, "kubectl -n ledger get pods -l app=ledger -o name")?;
+        ensure!(pods.lines().count() == 1, "{cluster} still has an earlier pod: {pods}");
         Ok(())
     })
 }

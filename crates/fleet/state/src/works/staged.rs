@@ -112,6 +112,10 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             }
             Some((staged, _)) => transfer(name, staged, rendered),
             None if rollout.is_for_windows() && input.moves_to(name) => {}
+            None if let Some((mut last, _)) = input.deleted_in_freeze(name, revision) => {
+                transfer(name, &mut last, rendered);
+                keep_as_it_is(name, rendered);
+            }
             None => input.withhold(name, revision, rendered),
         }
         if let Some(cluster) = cluster {
@@ -232,6 +236,19 @@ impl StagingInput<'_> {
         runs_once(self.key) && waits() && !self.moves_to(cluster)
     }
 
+    /// The last works of a deleted template, if the cluster has no revision since it was closed before the rollout began.
+    fn deleted_in_freeze(
+        &self,
+        cluster: &str,
+        revision: u32,
+    ) -> Option<(Rendered, Option<String>)> {
+        let keeps_copy = revision == 0
+            && self.template.is_none()
+            && (self.has_copy)(cluster)
+            && self.cluster(cluster).is_some_and(self.is_closed);
+        keeps_copy.then(|| self.render_revision(self.rollout.status.stable_revision))?
+    }
+
     /// Whether an undo would run the Job of an earlier revision, which a later one has removed or replaced.
     fn would_start_again(&self, cluster: &String, revision: u32) -> bool {
         let Rollout { status, .. } = self.rollout;
@@ -282,9 +299,11 @@ impl StagingInput<'_> {
     /// Whether the template stays off a cluster whose revision lacks it.
     fn is_withheld(&self, cluster: &str) -> bool {
         let is_selected = self.template.is_some_and(|it| self.rollout.selects(it));
-        // Workloads outside of the rollout may need a dependency that is new in it.
+        // Workloads outside of the rollout may need a dependency that is new in it. But the rollout for
+        // windows no longer holds that, so a closed cluster keeps the copy that it has.
         if !runs_once(self.key) {
-            return is_selected;
+            let is_closed = || self.cluster(cluster).is_some_and(self.is_closed);
+            return is_selected || (self.has_copy)(cluster) && is_closed();
         }
         let reads_waiting_object = || self.cluster(cluster).is_some_and(self.reads_waiting_object);
         // The next commit may delete a Job that has not begun. The cluster's revision still has it.

@@ -266,6 +266,8 @@ fn former_faults_stay_mended() {
             (RunJob, 0),
             (Undo, 1),
         ],
+        // The ConfigMap of a Job entered a new rollout, and so left the freeze.
+        &[(FreezeOrThaw(0), 12), (AddOrRemoveStages, 1), (Commit, 12)],
         // A drain let a Job into the frozen cluster itself, and its removal deleted a ConfigMap.
         &[
             (FreezeOrThaw(0), 0),

@@ -178,7 +178,7 @@ fn selectors_and_other_rollouts_release_no_change_early() {
     )
     .expect("written");
     let plan = hub.kogge(format!("plan -f {}", rig.dir().join("other.yaml").display())).ok();
-    assert!(plan.contains("- delete deployment.apps/web"), "{plan}");
+    assert!(plan.contains("configmap/b") && !plan.contains("deployment.apps/web"), "{plan}");
 }
 
 #[test]

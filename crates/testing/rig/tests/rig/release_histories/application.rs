@@ -13,11 +13,13 @@ use crate::{
     mixed_histories::host::{self, Host},
 };
 
+/// No pod uses the PVCs, so Helm would wait for their volumes in vain.
 const RELEASE: &str = "---
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata: {name: app, namespace: kogge-system}
 spec: {interval: 10m, targetNamespace: default, storageNamespace: default,
+  install: {disableWait: true}, upgrade: {disableWait: true},
   chart: {spec: {chart: app, sourceRef: {kind: GitRepository, name: shop}}}}
 ";
 

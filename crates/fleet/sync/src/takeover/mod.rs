@@ -36,6 +36,9 @@ const DEPLOYERS: [&str; 6] = [
 /// The owner that the API server gives to the fields of an object that had no managedFields.
 const UNKNOWN: &str = "before-first-apply";
 
+/// After a switch to instances: the owner of the fields that others had added to a template.
+const ADDED: &str = "kogge-added-on-hub";
+
 /// A user puts this before the name of a field manager, and kogge takes its fields at the next write.
 pub const OFFERED: &str = "kogge-takeover-";
 
@@ -137,42 +140,51 @@ pub fn plan(live: &Value, taker: &Taker<'_>) -> Option<Takeover> {
 /// it they would have no owner after the agent's release, and would stay when they leave Git. `None` if
 /// nothing is left to share. The metadata of `live` is enough.
 ///
-/// The fields that others have added to `template` are not in Git, so they stay without an owner.
+/// The fields that others have added to `template` are not in Git, so they get [another owner](ADDED).
 pub fn share_with(live: &Value, manager: &str, template: Option<&Value>) -> Option<Value> {
     let applied = own_entry(live).filter(|_| !is_exempt(&ObjectKey::of(live)))?;
     let (_, shared) = split(applied.fields);
+    let shared = shared?;
     let (from_git, others): (Vec<_>, Vec<_>) =
         template.into_iter().flat_map(entries).partition(|it| it.manager == KUSTOMIZATION_MANAGER);
     let mut added: BTreeSet<Path<'_>> =
         others.iter().flat_map(|it| fields::paths(it.fields)).collect();
     added.retain(|path| !from_git.iter().any(|it| fields::owns(it.fields, path)));
-    let shared = without(&shared?, &added, &[]);
-    let mut all = items(live, "/metadata/managedFields").to_vec();
-    let is_own = |it: &Value| {
-        it["manager"] == manager && it["operation"] == "Apply" && it["subresource"].is_null()
-    };
-    let at = all.iter().position(is_own).unwrap_or_else(|| {
-        all.push(new_entry(live, manager));
-        all.len() - 1
-    });
-    let before = all[at].clone();
-    unite(&mut all[at]["fieldsV1"], &shared?);
-    (all[at] != before).then(|| replace_owners(live, &all))
+    let before = items(live, "/metadata/managedFields");
+    let mut all = before.to_vec();
+    for (manager, is_added) in [(manager, false), (ADDED, true)] {
+        let Some(part) = part_of(&shared, &|path| added.contains(path) == is_added, &[]) else {
+            continue;
+        };
+        let is_own = |it: &Value| {
+            it["manager"] == manager && it["operation"] == "Apply" && it["subresource"].is_null()
+        };
+        let at = all.iter().position(is_own).unwrap_or_else(|| {
+            all.push(new_entry(live, manager));
+            all.len() - 1
+        });
+        unite(&mut all[at]["fieldsV1"], &part);
+    }
+    (all != before).then(|| replace_owners(live, &all))
 }
 
-/// A field set without some of its paths. `at` leads to the set. `None` is an empty set.
-fn without(set: &Value, paths: &BTreeSet<Path<'_>>, at: &[&str]) -> Option<Value> {
-    let mut rest = Map::new();
+/// The paths of a field set that are `wanted`. `at` leads to the set. `None` is an empty set.
+fn part_of<'a>(
+    set: &'a Value,
+    wanted: &dyn Fn(&Path<'a>) -> bool,
+    at: &[&'a str],
+) -> Option<Value> {
+    let mut part = Map::new();
     for (key, inner) in set.as_object()? {
         let path = if key == "." { at.to_vec() } else { [at, &[key.as_str()]].concat() };
         let kept = if is_leaf(inner) {
-            (!paths.contains(&path)).then(|| inner.clone())
+            wanted(&path).then(|| inner.clone())
         } else {
-            without(inner, paths, &path)
+            part_of(inner, wanted, &path)
         };
-        rest.extend(kept.map(|it| (key.clone(), it)));
+        part.extend(kept.map(|it| (key.clone(), it)));
     }
-    (!rest.is_empty()).then(|| rest.into())
+    (!part.is_empty()).then(|| part.into())
 }
 
 fn replace_owners(live: &Value, entries: &[Value]) -> Value {

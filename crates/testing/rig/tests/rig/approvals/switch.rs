@@ -268,9 +268,12 @@ fn fields_that_others_have_added_to_a_template_stay() {
     if kubectl::or_skip(kubectl::Version::V1_37).is_none() {
         return;
     }
-    let shop = start();
+    let empty =
+        "---\n{apiVersion: v1, kind: Secret, metadata: {name: empty, namespace: default}}\n";
+    let mut shop = start_with(&(files("1") + empty), "");
     let container = json!({"name": "web", "env": [{"name": "HAND", "value": "yes"}]});
     let additions = [
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "empty"}, "data": {"more": "eA=="}}),
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"more": "eA=="}}),
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
             "spec": {"template": {"spec": {"containers": [container]}}}}),
@@ -283,9 +286,12 @@ fn fields_that_others_have_added_to_a_template_stay() {
     reports(&shop, "is on all stages");
     let before = running(&shop);
     shop.hub.kogge(SWITCH).ok();
+    shop.rig.restart();
     shop.rig.pass(Duration::from_mins(11));
     assert_eq!(running(&shop), before);
-    assert_eq!(shop.rig.cluster("member2").get("secret db -o jsonpath={.data.more}"), "eA==");
+    let added =
+        shop.rig.cluster("member2").get("secrets db empty -o jsonpath={.items[*].data.more}");
+    assert_eq!(added, "eA== eA==");
 }
 
 #[test]

@@ -77,6 +77,7 @@ pub struct Placed {
     pub needed_by: Vec<ObjectKey>,
     /// The cluster has applied the version that it should have.
     pub is_applied: bool,
+    pub is_overridden: bool,
 }
 
 /// The user's rollout of a template or a parent.

@@ -173,7 +173,7 @@ impl ReleaseController {
                 let job = prepare(&to, job, origin).await?;
                 Ok(helm::run(&program, &job, || drop(rendering)).await?)
             };
-            let result = run.await;
+            let result = Box::pin(run).await;
             drop(claim);
             result.map_err(|error| error.reworded(|text| helm::shortened(&secrets.hide(text))))
         });

@@ -26,7 +26,7 @@ impl ReleaseController {
             succession::await_successor(subject, uninstalls)?;
             if uninstalls {
                 leftovers::await_others(subject, true).await?;
-                return self.apply(subject, plan, None, &storage).await;
+                return Box::pin(self.apply(subject, plan, None, &storage)).await;
             }
         }
         if !keeps_objects {

@@ -7,6 +7,7 @@ use kogge_api::{
     reason,
 };
 use kogge_cel::Expression;
+use kogge_engine::cache::Cache;
 use kogge_flux_core::{destination, programs, rules::HealthRules, upgrade::why_stopped};
 use kogge_flux_removal::releases::{is_passed_on, repository_of};
 use kogge_flux_sources::source::Unsupported;
@@ -25,6 +26,7 @@ use super::{
     KIND, ReleaseController, Stop, Subject,
     chart::{Origin, source_of},
     key_of,
+    triggers::is_watched,
 };
 
 const VALUES_ERROR: &str = "ValuesError";
@@ -32,6 +34,10 @@ const VALUES_ERROR: &str = "ValuesError";
 pub(super) struct Inputs {
     pub wanted: Wanted,
     pub origin: Origin,
+    /// The revision of the source, for the status.
+    pub revision: String,
+    /// A change of `valuesFrom` is on its way to the instance's cluster. Its arrival triggers nothing.
+    pub awaits_values: bool,
     pub secrets: Secrets,
     pub health: HealthRules,
     pub ignored: IgnoreRules,
@@ -76,7 +82,11 @@ impl ReleaseController {
         let composed = values::compose(it, |from| found.value(&key(from)));
         let Composed { values, secrets } =
             composed.map_err(|it| Obstacle::new(VALUES_ERROR, it))?;
-        Ok(Inputs { wanted: Wanted::new(it, chart, values), origin, secrets, health, ignored })
+        let awaits_values =
+            it.spec.values_from.iter().map(key).any(|it| is_underway(subject, &it, &found));
+        let wanted = Wanted::new(it, chart, values);
+        let revision = origin.revision().to_owned();
+        Ok(Inputs { wanted, origin, revision, awaits_values, secrets, health, ignored })
     }
 
     /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights,
@@ -194,6 +204,18 @@ impl ReleaseController {
             Err(error) => Err(waits(&format!("is not ready: {error}"))),
         }
     }
+}
+
+/// Whether a policy is about to give the cluster other content of a watched input than the instance has `found`.
+fn is_underway(subject: &Subject, input: &ObjectKey, found: &Cache) -> bool {
+    let hub = &subject.to.hub;
+    let template = hub.cache.value(input).filter(is_watched);
+    let Some((cluster, template)) = subject.to.cluster().zip(template) else { return false };
+    let differs = || found.value(input).is_none_or(|it| it["data"] != template["data"]);
+    hub.fleet
+        .placed(input)
+        .get(cluster)
+        .is_some_and(|it| !it.is_applied || !it.is_overridden && differs())
 }
 
 fn is_ready(release: Value) -> bool {

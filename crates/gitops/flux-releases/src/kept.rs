@@ -4,30 +4,42 @@ use kogge_api::{
     flux::{DriftMode, InstanceStage},
     reason,
 };
-use kogge_release::{Obstacle, Wanted};
+use kogge_release::{Action, Obstacle};
 
-use super::{ReleaseController, Stop, Subject};
+use super::{ReleaseController, Stop, Subject, inputs::Inputs};
 
 impl ReleaseController {
     /// Replaces the wanted release if the instance's revision names one.
     pub(super) async fn keep_release(
         &self,
         subject: &mut Subject,
-        wanted: &mut Wanted,
+        inputs: &mut Inputs,
     ) -> Result<(), Stop> {
-        let Some(version) = InstanceStage::kept_release(&subject.it.metadata) else {
-            return Ok(());
-        };
-        let Some(stored) = self.revision(subject, version).await? else {
-            let why = format!(
-                "the cluster lacks revision {version} of the release from before the switch, so it waits for the next one"
-            );
-            return Err(Obstacle::new(reason::WAITING_FOR_STAGE, why).into());
-        };
-        wanted.keep(&stored);
+        let Some(kept) = InstanceStage::kept_release(&subject.it.metadata) else { return Ok(()) };
+        let stored =
+            self.revision(subject, kept.version).await?.filter(|it| it.digest() == kept.digest);
+        let stored = stored.ok_or_else(|| awaits_next("Helm's history on the cluster lacks it"))?;
+        inputs.wanted.keep(&stored);
+        inputs.revision = kept.chart_version;
+        // The spec may be that of the next revision.
+        subject.it.spec.test.enable = false;
         // The overrides of the templates are not in the manifest, so a repair would take them away.
         subject.it.spec.drift_detection.mode = DriftMode::Disabled;
         subject.object["spec"]["driftDetection"]["mode"] = "disabled".into();
         Ok(())
     }
+}
+
+/// Holds a rollback that would give the cluster objects which it has never run.
+pub(super) fn hold(subject: &Subject, action: Option<Action>) -> Option<Obstacle> {
+    let kept = InstanceStage::kept_release(&subject.it.metadata)?;
+    (matches!(action, Some(Action::Rollback(_))) && !kept.overridden_on.is_empty())
+        .then(|| awaits_next("Helm's record lacks the overrides of its templates"))
+}
+
+fn awaits_next(cause: &str) -> Obstacle {
+    let message = format!(
+        "the cluster cannot get the release from before the switch, since {cause}; it waits for the next revision"
+    );
+    Obstacle::new(reason::WAITING_FOR_STAGE, message)
 }

@@ -232,7 +232,7 @@ impl ReleaseController {
         self.hold(subject).await?;
         let mut inputs = self.inputs(subject).await?;
         let mut storage = self.storage(subject).await?;
-        self.keep_release(subject, &mut inputs.wanted).await?;
+        self.keep_release(subject, &mut inputs).await?;
         if let Some(stored) = &storage.latest {
             succession::check_maker(subject, stored)?;
         }
@@ -261,7 +261,7 @@ impl ReleaseController {
             self.set_finding(subject, &mut plan.status, condition::HOOKS_STAGED, early);
         }
         let undelivered = delivery::still_undelivered(subject);
-        let awaits_clusters = undelivered.is_some();
+        let awaits_clusters = undelivered.is_some() || inputs.awaits_values;
         self.set_finding(subject, &mut plan.status, condition::DELIVERED, undelivered);
         let held = self.why_held(subject, plan.action, &inputs, storage.latest.as_ref()).await;
         let is_own =
@@ -286,7 +286,7 @@ impl ReleaseController {
         if plan.is_settled() {
             leftovers::sweep(subject, &mut plan.status).await?;
             if let Some(stored) = &storage.latest {
-                record_applied(subject, stored, inputs.origin.revision(), &mut plan.status).await;
+                record_applied(subject, stored, &inputs.revision, &mut plan.status).await;
             }
         }
         let found = Box::pin(self.provide_sources(subject, &storage, &mut plan.status)).await;
@@ -294,9 +294,8 @@ impl ReleaseController {
         holds::remove_approval(subject).await?;
         let conditions = &mut plan.status.conditions;
         let now = (self.hub.now)();
-        plan.status.stage =
-            stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
-        let again = self.apply(subject, plan, Some(inputs), &storage).await?;
+        plan.status.stage = stages::report(conditions, &subject.it.metadata, &inputs.revision, now);
+        let again = Box::pin(self.apply(subject, plan, Some(inputs), &storage)).await?;
         let again = again.map(|it| caveats::next_run(&found, it));
         let pause = has_leftovers.then(|| {
             let is_waiting = self.hub.removals.is_waiting(&subject.key);

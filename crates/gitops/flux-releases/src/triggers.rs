@@ -18,6 +18,7 @@ use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, object, well_known::SHARE_WITH_CLUSTERS};
 use kogge_owners::{lineage::release_of, tenancy};
 use kogge_release::GROUP;
+use serde_json::Value;
 
 use super::{KIND, chart, hooks::RAN_ON, inputs::dependencies, key_of};
 
@@ -98,12 +99,16 @@ fn find(all: Vec<Object>, name: &str, wanted: impl Fn(&HelmRelease) -> bool) -> 
     parsed.filter(wanted).map(|it| key_of(&it.metadata.namespace, &it.metadata.name)).collect()
 }
 
+/// Whether a change of a ConfigMap or a Secret should reach its readers at once.
+pub(super) fn is_watched(input: &Value) -> bool {
+    object::label(input, WATCH) == Some("Enabled")
+}
+
 fn awaits_values(release: &HelmRelease, change: &Changed) -> bool {
     let key = &change.key;
-    let is_watched = |it: &Object| object::label(&it.value(), WATCH) == Some("Enabled");
     let ready = find_condition(&release.status.conditions, condition::READY);
     release.spec.values_from.iter().any(|it| it.kind == key.kind && it.name == key.name)
-        && (ready.is_none_or(|it| !it.is_true()) || change.object.as_ref().is_some_and(is_watched))
+        && (ready.is_none_or(|it| !it.is_true()) || change.value().is_some_and(is_watched))
 }
 
 /// The HelmRelease of a changed binding's template, if it has install hooks.

@@ -8,7 +8,7 @@ use kogge_release::{Action, Obstacle, Stored, Target};
 use kogge_sync::gate::{self, Change, Request, Wait};
 use serde_json::json;
 
-use super::{ReleaseController, Subject, delivery, inputs::Inputs};
+use super::{ReleaseController, Subject, delivery, inputs::Inputs, kept};
 
 const MOST_NAMED: usize = 5;
 
@@ -31,7 +31,9 @@ impl ReleaseController {
         {
             return Some(held);
         }
-        if let Some(held) = delivery::hold(subject, action, inputs, stored) {
+        if let Some(held) =
+            kept::hold(subject, action).or_else(|| delivery::hold(subject, action, inputs, stored))
+        {
             return Some(held);
         }
         if let Err(closed) = admit(subject, action) {

@@ -2,7 +2,7 @@
 
 use kogge_api::{
     condition,
-    flux::HelmRelease,
+    flux::{HelmRelease, InstanceStage},
     kind::{GIT_REPOSITORY, HELM_CHART},
 };
 use kogge_engine::cache::Cache;
@@ -17,7 +17,8 @@ pub(super) fn is_behind(cache: &Cache, stored: &Value) -> bool {
     let Ok(release) = HelmRelease::deserialize(stored) else { return false };
     let is_running =
         object::condition(stored, condition::READY).is_some_and(|it| it["status"] == "Unknown");
-    let chart = chart_of(&release);
+    let is_kept = InstanceStage::kept_release(&release.metadata).is_some();
+    let chart = chart_of(&release).filter(|_| !is_kept);
     let has_new_chart = chart.as_ref().is_some_and(|key| {
         let newest =
             || Some(cache.value(key)?["status"]["artifact"]["revision"].as_str()?.to_owned());

@@ -200,7 +200,7 @@ impl Stored {
     }
 
     /// Identifies the revision. Its status and its tests do not count.
-    pub(crate) fn digest(&self) -> String {
+    pub fn digest(&self) -> String {
         let all = json!([self.namespace, self.name, self.version, self.last_deployed]);
         kogge_fetch::digest(format!("{all}{}", self.manifest).as_bytes())
     }

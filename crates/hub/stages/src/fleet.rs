@@ -119,7 +119,10 @@ impl Fleet for FluxFleet {
                 is_undo,
                 keeps_objects: rollout.keeps_objects(number),
                 has_gone_back: status.undone_on.contains(&cluster.name),
-                kept_release: version.kept_release.as_ref().map(|it| it.version),
+                kept_release: version.kept_release.clone().map(|mut kept| {
+                    kept.overridden_on.retain(|it| *it == cluster.name);
+                    kept
+                }),
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
             wait: is_behind.then(wait),
@@ -264,7 +267,11 @@ impl Fleet for FluxFleet {
             let report = self.reports.object_on(key, name).filter(|it| it.hash == work.hash);
             let is_applied = !work.handling.suspended
                 && report.is_some_and(|it| it.outcome == Some(Outcome::Applied));
-            Some((name.clone(), Placed { needed_by: works.templates(name, key), is_applied }))
+            let is_overridden = works.overridden(name, key).iter().any(|it| it.work.key == *key);
+            Some((
+                name.clone(),
+                Placed { needed_by: works.templates(name, key), is_applied, is_overridden },
+            ))
         };
         self.policies.clusters().iter().filter_map(on).collect()
     }

@@ -10,7 +10,7 @@ use kogge_model::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Artifact;
+use super::{Artifact, KeptRelease};
 use crate::ObjectMeta;
 use crate::schema::HasSchema;
 
@@ -62,13 +62,13 @@ pub struct InstanceStage {
     /// The cluster has run a later revision, so the Jobs of this one must not start again.
     #[serde(rename = "back", skip_serializing_if = "std::ops::Not::not")]
     pub has_gone_back: bool,
-    /// The revision in Helm's history that the instance has taken over from templates. It counts instead of the spec.
+    /// The release that the instance has taken over from templates. It counts instead of the spec.
     #[serde(rename = "release", skip_serializing_if = "Option::is_none")]
-    pub kept_release: Option<i64>,
+    pub kept_release: Option<KeptRelease>,
 }
 
 impl InstanceStage {
-    pub fn kept_release(metadata: &ObjectMeta) -> Option<i64> {
+    pub fn kept_release(metadata: &ObjectMeta) -> Option<KeptRelease> {
         Self::of_metadata(metadata)?.kept_release
     }
 

@@ -95,6 +95,13 @@ pub struct Switch {
 pub struct KeptRelease {
     /// Number of its revision in Helm's history.
     pub version: i64,
+    /// Digest of that revision. A new install has the same numbers again.
+    pub digest: String,
+    /// Version of its chart.
+    pub chart_version: String,
+    /// Clusters on which overrides have changed its templates. Helm's record lacks these changes.
+    #[schema(each("Name of a cluster."))]
+    pub overridden_on: Vec<String>,
     /// Digest of its chart. Empty if the spec or an override asks for another release.
     pub chart_digest: String,
 }

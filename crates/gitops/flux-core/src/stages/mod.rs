@@ -226,7 +226,10 @@ pub fn change_of(owner: &Value) -> Change {
 
 /// The revisions of the artifacts that an object gets from its sources.
 pub fn revisions(cache: &Cache, reader: &Value) -> String {
-    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
+    let InstanceStage { sources, kept_release, .. } = InstanceStage::of(reader).unwrap_or_default();
+    if let Some(kept) = kept_release {
+        return kept.chart_version;
+    }
     let revision = |key: &ObjectKey| match sources.get(&InstanceStage::id(key)) {
         Some(pinned) => pinned.revision.clone(),
         None => text(&cache.value(key).unwrap_or_default(), "/status/artifact/revision").to_owned(),

@@ -17,7 +17,7 @@ use std::time::Duration;
 use kogge_api::{
     Condition, ConditionStatus, Message, condition,
     flux::{
-        KeptRelease, Switch,
+        KeptRelease, ReleaseSnapshot, Switch,
         SwitchPhase::{Claiming, Marking, Releasing},
     },
     kind::HELM_CHART,
@@ -33,6 +33,7 @@ use kogge_sync::{
     gate::{self, Change},
     inventory::Id,
 };
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 pub use self::{
@@ -65,6 +66,20 @@ fn inputs(fleet: &dyn Fleet, cache: &Cache, owner: &Owner) -> String {
     let all =
         json!([stages::content(&owner.stored), source["status"]["artifact"]["digest"], overrides]);
     canonical::hash(&canonical::bytes(&all))
+}
+
+/// `chart` is the digest of the chart that the owner has run.
+fn kept_release(owner: &Owner, survey: &Survey, chart: Option<String>) -> Option<KeptRelease> {
+    let latest = owner.stored.pointer("/status/history/0").filter(|_| owner.is_release())?;
+    let ReleaseSnapshot { version, digest, chart_version, .. } =
+        ReleaseSnapshot::deserialize(latest).ok()?;
+    Some(KeptRelease {
+        version,
+        digest,
+        chart_version,
+        overridden_on: survey.overridden_on.iter().cloned().collect(),
+        chart_digest: chart.filter(|_| !survey.needs_upgrade()).unwrap_or_default(),
+    })
 }
 
 impl Parents {
@@ -111,12 +126,7 @@ impl Parents {
             start_time: (hub.now)(),
             objects: survey.objects.iter().map(|it| Id::of_key(it).to_string()).collect(),
             inputs: if survey.are_clusters_ahead { String::new() } else { inputs },
-            release: owner.status.history.first().filter(|_| owner.is_release()).map(|running| {
-                KeptRelease {
-                    version: running.version,
-                    chart_digest: chart.filter(|_| !survey.needs_upgrade()).unwrap_or_default(),
-                }
-            }),
+            release: kept_release(owner, &survey, chart),
             clusters: survey.clusters.into_iter().collect(),
         };
         self.report_step(owner, &switch, "has begun").await

@@ -36,6 +36,8 @@ pub struct Survey {
     pub objects: BTreeSet<ObjectKey>,
     /// The clusters that have copies of them.
     pub clusters: BTreeSet<String>,
+    /// The clusters on which an override changes one of them.
+    pub overridden_on: BTreeSet<String>,
     /// By cluster: the instance as it would be without overrides and variables, and as it will be.
     pub instances: BTreeMap<String, [Value; 2]>,
     /// The rollout of the templates or of the owner.
@@ -209,6 +211,8 @@ impl Survey {
         let stored = hub.cache.value(key).unwrap_or_default();
         let placed = hub.fleet.placed(key);
         self.clusters.extend(placed.keys().cloned());
+        let overridden = placed.iter().filter(|(_, it)| it.is_overridden);
+        self.overridden_on.extend(overridden.map(|(cluster, _)| cluster.clone()));
         let writer = release_of(&stored).or_else(|| kustomization_of(&stored));
         let is_foreign = |template: &&ObjectKey| !self.objects.contains(template);
         let dependent = placed.values().flat_map(|it| &it.needed_by).find(is_foreign);

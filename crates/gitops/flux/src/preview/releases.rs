@@ -260,8 +260,12 @@ pub(super) fn kept_release(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
     let [old, new] = versions.map(|it| Some(InstanceStage::of(it?)?.kept_release));
     let step = match old.zip(new)? {
         (Some(_), None) => "Helm upgrades the release from before the switch",
+        (None, Some(kept)) if !kept.overridden_on.is_empty() => {
+            let why = "the cluster cannot go back to the release from before the switch, since Helm's record lacks the overrides of its templates";
+            return Some(Obstacle::Waits(why.to_owned()));
+        }
         (None, Some(_)) => {
-            "Helm rolls back to the release from before the switch, with its rollback hooks"
+            "Helm rolls back to the release from before the switch, with its rollback hooks and its values, also those from Secrets"
         }
         _ => return None,
     };

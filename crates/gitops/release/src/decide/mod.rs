@@ -315,6 +315,10 @@ fn start(draft: &mut Draft<'_>, action: Action, seen: &Observed<'_>) {
         Action::Install | Action::Upgrade | Action::Uninstall | Action::TakeOver => {
             draft.set(condition::READY, Unknown, reason::PROGRESSING, message);
         }
+        // No failure has come before this rollback, so the release would still count as ready.
+        Action::Rollback(_) if seen.wanted.is_some_and(|it| it.kept_version.is_some()) => {
+            draft.set(condition::READY, Unknown, reason::PROGRESSING, message);
+        }
         Action::Test => {
             confirm_release(draft);
             draft.await_tests();

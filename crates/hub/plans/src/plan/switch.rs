@@ -109,7 +109,7 @@ fn warnings(
             instance only with its stage, and has no repair until then".to_owned());
     } else if upgrades && is_staged {
         all.push("an upgrade with its hooks follows as the next revision; until its stage, a cluster keeps the release \
-            without repair".to_owned());
+            without repair or rotated values".to_owned());
     } else if has_changes && is_staged {
         all.push(
             "these changes reach all clusters at once, without stages and approvals".to_owned(),

@@ -154,10 +154,11 @@ impl RolloutController {
         let stable = rollout.revision(rollout.status.stable_revision);
         let exists = |key: &ObjectKey| self.presence(key) == Presence::Exists;
         let is_whole = |revision: &Revision| {
-            revision
-                .objects
-                .iter()
-                .all(|(key, it)| it.is_dependency || runs_once(key) || exists(key))
+            revision.objects.iter().all(|(key, version)| {
+                let lacks_overrides =
+                    version.kept_release.iter().any(|it| !it.overridden_on.is_empty());
+                !lacks_overrides && (version.is_dependency || runs_once(key) || exists(key))
+            })
         };
         let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
         let ahead = fleet.iter().filter_map(|Cluster { name, .. }| {

@@ -124,6 +124,10 @@ fn other_version_of_the_chart_waits_for_the_approval_after_a_switch() {
     fleet.reports(WAITS);
     fleet.hub.shows("get helmrelease app.member2 -n kogge-system", "True");
     assert_eq!(production(), before);
+    let staged = fleet
+        .hub
+        .get("helmrelease app.member2 -n kogge-system -o jsonpath={.status.stage.sources}");
+    assert!(staged.ends_with(".2"), "{staged}");
     ask(&fleet.hub, ALL, Approve);
     fleet.reports("is on all stages");
     assert_ne!(production(), before);
@@ -146,4 +150,32 @@ fn files_of_a_chart_that_were_never_released_stop_the_switch() {
     let printed = fleet.hub.kogge(SWITCH);
     assert!(printed.out.contains("have changed since version 1.0.0 was released"), "{printed:?}");
     printed.fails("nothing was changed");
+}
+
+#[test]
+fn no_undo_returns_to_a_release_without_the_overrides_of_its_templates() {
+    let Some(fleet) = Fleet::with_or_skip(Way::Templates, "", "") else { return };
+    let override_of = |name: &str, selector: &str, path: &str, value: &str| {
+        fleet.hub.apply(format!(
+            "{{apiVersion: policy.karmada.io/v1alpha1, kind: ClusterOverridePolicy, metadata: {{name: {name}}},
+              spec: {{resourceSelectors: [{{{selector}}}], overrideRules: [{{
+                overriders: {{plaintext: [{{path: {path}, operator: add, value: '{value}'}}]}}}}]}}}}"
+        ));
+    };
+    let image = "/spec/template/spec/containers/0/image";
+    override_of("old", "apiVersion: apps/v1, kind: Deployment, name: web", image, "web:eu");
+    override_of(
+        "new",
+        "apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: app",
+        "/spec/values/tag",
+        "eu",
+    );
+    fleet.host.cluster(1).shows("get deploy web -o wide", "web:eu");
+    fleet.add_stages("");
+    fleet.hub.kogge(SWITCH).ok();
+    fleet.reports(WAITS);
+    let undo = fleet.hub.kogge("rollout undo all --cluster-wide --timeout 5s");
+    assert!(undo.out.contains("cannot go back"), "{undo:?}");
+    undo.fails("lacks the overrides");
+    assert_eq!(fleet.images(), ["web:eu", "web:eu"]);
 }

@@ -314,3 +314,31 @@ spec:
     }
     assert_eq!(fleet.jobs(), ["other", "other"]);
 }
+
+#[test]
+fn watched_values_reach_an_instance_when_their_stage_does() {
+    let Some(fleet) = Fleet::or_skip(Way::Instances, "") else { return };
+    let values = |tag: &str| {
+        fleet.hub.apply(format!(
+            "{{apiVersion: v1, kind: ConfigMap, data: {{values.yaml: 'tag: {tag}'}},
+              metadata: {{name: values, namespace: default, labels: {{reconcile.fluxcd.io/watch: Enabled}}}}}}"
+        ));
+    };
+    let production = fleet.host.cluster(1);
+    values("old");
+    production.shows("get configmaps", "values");
+    fleet.hub.apply(policy("second", "", "") + "---
+{apiVersion: kogge.dev/v1alpha1, kind: StagedRollout, metadata: {name: values, namespace: default}, spec: {
+  resourceSelectors: [{apiVersion: v1, kind: ConfigMap}], stages: [{name: all, approval: true}]}}");
+    fleet.hub.apply(
+        "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: second, namespace: default}, spec: {
+          interval: 1h, targetNamespace: second, install: {createNamespace: true}, valuesFrom: [{kind: ConfigMap, name: values}],
+          chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: shop, namespace: kogge-system}}}}}",
+    );
+    fleet.hub.shows("get helmrelease second", "True");
+    values("new");
+    fleet.hub.shows("get stagedrollout values -o jsonpath={.status.phase}", "WaitingForApproval");
+    production.shows("get deploy web -n second -o wide", "web:old");
+    ask(&fleet.hub, "stagedrollout values", Approve);
+    production.shows("get deploy web -n second -o wide", "web:new");
+}

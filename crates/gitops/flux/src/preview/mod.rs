@@ -8,10 +8,12 @@
 //! compares the hub's version with the clusters instead, with `removals` for the deletions.
 //! `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the instances that replace templates.
 
+mod apply;
 pub mod commit_effect;
 mod commits;
 mod fates;
 mod recovery;
+mod release_warnings;
 mod releases;
 mod removals;
 mod side;
@@ -29,7 +31,6 @@ use kogge_api::{
     flux::{HelmRelease, KustomizationSpec},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE},
 };
-use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_flux_core::{
     artifacts::git::Git,
     context::{Context, Versions},
@@ -37,13 +38,12 @@ use kogge_flux_core::{
     parents::is_parent,
 };
 use kogge_flux_instances::is_taken_over;
-use kogge_flux_kustomizations::{Obstacle, deletes_objects, restore};
+use kogge_flux_kustomizations::{Obstacle, deletes_objects};
 use kogge_flux_releases::{HookRun, source_of};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
     data::may_be_data,
-    ownership::HELM_MANAGER,
     removal::{Cause, Fate, Planned, Removal},
 };
 use serde::Deserialize as _;
@@ -51,10 +51,12 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    releases::{Rendered, Renderer, hidden_values, kept_release, reinstall},
+    release_warnings::{hidden_values, kept_release, reinstall},
+    releases::{Rendered, Renderer},
     side::{Expanded, Owner, Side},
 };
 
+pub use self::apply::apply;
 pub use self::commits::{Log, logs};
 pub use self::recovery::after_recovery;
 
@@ -383,39 +385,4 @@ fn prunes(origin: &Origin, [new, old]: [&Expanded; 2]) -> bool {
     };
     let when_deleted = || spec(old).is_none_or(|last| deletes_objects(&last));
     HELM_RELEASE.matches(&key) || spec(new).map_or_else(when_deleted, |next| next.prune)
-}
-
-/// Writes the changes of a release to a hub's copy, with the release's rights. Fields that the change
-/// leaves alone keep the values that the hub has. `written` takes the hub's defaults out of an object.
-pub async fn apply(
-    hub: &Context,
-    (release, [old, new]): &(Value, [Objects; 2]),
-    written: impl Fn(&Value) -> Value,
-) -> Result<(), Error> {
-    let release = HelmRelease::deserialize(release).unwrap_or_default();
-    let account = release.spec.service_account_name.as_deref();
-    let client = hub.tenants.client(&hub.tenants.identity_in(&release.metadata.namespace, account));
-    let mut all: Vec<_> =
-        new.iter().chain(old.iter().filter(|(key, _)| !new.contains_key(*key))).collect();
-    all.sort_by_key(|(_, manifest)| kogge_sync::order::phase(manifest));
-    for (key, manifest) in all.into_iter().filter(|(key, _)| old.get(*key) != new.get(*key)) {
-        let resource = hub.resource(object::text(manifest, "/apiVersion"), &key.kind).await?;
-        let mut planned = manifest.clone();
-        let live = hub.cache.value(key);
-        if !new.contains_key(key) {
-            if live.is_some_and(|it| !kogge_sync::marks::is_protected(&it)) {
-                client
-                    .delete(&resource, &key.namespace, &key.name, &DeleteOptions::default())
-                    .await?;
-            }
-            continue;
-        }
-        kogge_sync::write::prepare_template(&mut planned, live.as_ref(), HELM_MANAGER);
-        if let Some((before, live)) = old.get(key).zip(live) {
-            restore(&mut planned, before, &written(&live));
-        }
-        let options = Apply { manager: HELM_MANAGER, force: true, dry_run: false };
-        hub.revisions.reached(&client.apply(&resource, &planned, options).await?).await;
-    }
-    Ok(())
 }

@@ -1,0 +1,65 @@
+//! The warnings about a change of a HelmRelease that its renders do not show.
+
+use kogge_api::flux::{HelmRelease, InstanceStage};
+use kogge_flux_kustomizations::Obstacle;
+use kogge_model::ObjectKey;
+use kogge_release::Target;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::side::Expanded;
+
+/// The warning for a release whose values come from a Secret that changes. No render reads a Secret.
+pub(super) fn hidden_values(release: Option<&Value>, both: &[Expanded; 2]) -> Option<Obstacle> {
+    let HelmRelease { metadata, spec, .. } = HelmRelease::deserialize(release?).ok()?;
+    let secrets = spec.values_from.iter().filter(|it| it.kind == "Secret");
+    let mut keys = secrets.map(|it| ObjectKey::new("", "Secret", &metadata.namespace, &it.name));
+    let changed =
+        keys.find(|it| both[0].get(it).is_some() && both[0].get(it) != both[1].get(it))?;
+    Some(Obstacle::Waits(format!(
+        "not fully planned: its values from Secret {} change",
+        changed.name
+    )))
+}
+
+/// The warning for a step from or to a release that was taken over from templates. No render gives that release.
+pub(super) fn kept_release(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
+    let [old, new] = versions.map(|it| Some(InstanceStage::of(it?)?.kept_release));
+    let step = match old.zip(new)? {
+        (Some(_), None) => "Helm upgrades the release from before the switch",
+        (None, Some(kept)) if !kept.overridden_on.is_empty() => {
+            let why = "the cluster cannot go back to the release from before the switch, since Helm's record lacks the overrides of its templates";
+            return Some(Obstacle::Waits(why.to_owned()));
+        }
+        (None, Some(_)) => {
+            "Helm rolls back to the release from before the switch, with its rollback hooks and its values, also those from Secrets"
+        }
+        _ => return None,
+    };
+    Some(Obstacle::Waits(format!(
+        "not fully planned: {step}; its objects are not compared, and some may be deleted"
+    )))
+}
+
+/// The warning for a change after which a release is uninstalled and installed again. The renders do not
+/// show that.
+pub(super) fn reinstall(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
+    let [old, new] = versions.map(|it| HelmRelease::deserialize(it?).ok());
+    let (old, new) = old.zip(new)?;
+    let chart = |release: &HelmRelease| {
+        let named = release.spec.chart.as_ref()?.spec.rest.get("chart")?.as_str()?;
+        named.trim_end_matches('/').rsplit('/').next().map(str::to_owned)
+    };
+    let has_other_chart = chart(&old).zip(chart(&new)).is_some_and(|(old, new)| old != new)
+        && new.spec.upgrade.chart_name_change_strategy != "InPlaceUpdate";
+    let cause = if Target::wanted(&old) != Target::wanted(&new) {
+        "its name or one of its namespaces changes"
+    } else if has_other_chart {
+        "its chart has another name"
+    } else {
+        return None;
+    };
+    Some(Obstacle::Waits(format!(
+        "the release is uninstalled and installed again, since {cause}; that deletes all its objects without data for a moment"
+    )))
+}

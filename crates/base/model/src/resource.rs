@@ -138,6 +138,11 @@ impl ObjectKey {
         self.group.is_empty() && self.kind == "Namespace"
     }
 
+    /// Whether the object is a PersistentVolumeClaim.
+    pub fn is_claim(&self) -> bool {
+        self.group.is_empty() && self.kind == "PersistentVolumeClaim"
+    }
+
     /// Whether the object is a CustomResourceDefinition.
     pub fn is_definition(&self) -> bool {
         self.group == DEFINITION_GROUP && self.kind == "CustomResourceDefinition"

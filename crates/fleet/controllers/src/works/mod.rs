@@ -38,11 +38,7 @@ use kogge_state::{
     stateless,
     templates::{self, namespace_of},
     wide::WideTurn,
-    works::{
-        DesiredObjects,
-        desired::{desired_after_deletion, is_claim},
-        staged::Rendered,
-    },
+    works::{DesiredObjects, desired::desired_after_deletion, staged::Rendered},
 };
 use kogge_sync::{
     cluster_fields::scale_target,
@@ -111,7 +107,7 @@ impl WorksController {
     ) -> BTreeSet<ObjectKey> {
         let mut needs = locks::lock(&self.needs);
         let is_kept = |needed: &&ObjectKey| {
-            (leaves_pods || is_claim(needed))
+            (leaves_pods || needed.is_claim())
                 && !dependencies.contains(needed)
                 && self.hub.cache.get(needed).is_some()
         };

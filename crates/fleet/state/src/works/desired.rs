@@ -267,7 +267,7 @@ fn companions_of(placed: &Placed<'_>, own: &Variant) -> Vec<Arc<Work>> {
     let variant = Variant { suspended, preserved, ..Variant::default() };
     let namespace = placed.namespace.map(|(name, it)| render::namespace(name, it, &variant));
     let dependencies = placed.dependencies.iter().map(|dependency| {
-        let holds_data = !preserved && is_claim(&ObjectKey::of(dependency));
+        let holds_data = !preserved && ObjectKey::of(dependency).is_claim();
         render::render(
             dependency,
             mode(placed, dependency),
@@ -298,15 +298,10 @@ fn completions(placed: &Placed<'_>) -> Option<BTreeMap<String, u32>> {
     Some(parties.iter().zip(shares).map(|(it, seats)| (it.name.to_owned(), share(seats))).collect())
 }
 
-/// Whether an object is a PVC. Unlike other dependencies, it stays placed when its workload goes.
-pub fn is_claim(key: &ObjectKey) -> bool {
-    key.group.is_empty() && key.kind == "PersistentVolumeClaim"
-}
-
 /// Separates the volume claims and their namespace from the keys of all other objects.
 fn split_data(works: Vec<Arc<Work>>) -> (Vec<Arc<Work>>, BTreeSet<ObjectKey>) {
-    let has_data = works.iter().any(|it| is_claim(&it.key));
-    let stays = |it: &Arc<Work>| is_claim(&it.key) || (has_data && it.key.is_namespace());
+    let has_data = works.iter().any(|it| it.key.is_claim());
+    let stays = |it: &Arc<Work>| it.key.is_claim() || (has_data && it.key.is_namespace());
     let (data, rest): (Vec<_>, Vec<_>) = works.into_iter().partition(stays);
     (data, rest.iter().map(|it| it.key.clone()).collect())
 }

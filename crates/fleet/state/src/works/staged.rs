@@ -17,7 +17,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{
-    desired::{DesiredObjects, StagedCopy, Staging, is_claim},
+    desired::{DesiredObjects, StagedCopy, Staging},
     overridden::{OverriddenWorks, held},
 };
 use crate::{
@@ -90,7 +90,10 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         let revision = cluster.and_then(|it| rollout.revision_on(it)).unwrap_or(0);
         let newest = rendered.wanted.by_cluster.get(name).cloned().unwrap_or_default();
         // An undo must not delete a volume claim that the newest revision has added.
-        rendered.wanted.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_claim));
+        rendered
+            .wanted
+            .kept
+            .extend(newest.iter().map(|it| it.key.clone()).filter(ObjectKey::is_claim));
         let sent = input.revision_of_origin(name, revision).unwrap_or(revision);
         let staged = by_revision.entry(sent).or_insert_with(|| input.render_revision(sent));
         let quota_refusal = staged.as_ref().and_then(|(_, refusal)| refusal.clone());
@@ -153,7 +156,7 @@ pub fn clusters(binding: &BindingSpec) -> impl Iterator<Item = &String> {
 
 /// Whether an object stays on its cluster after the undo of the revision that has added it.
 pub fn outlasts_undo(key: &ObjectKey) -> bool {
-    is_claim(key)
+    key.is_claim()
         || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]
             .contains(&key.kind.as_str())
 }

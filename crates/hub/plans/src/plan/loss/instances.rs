@@ -51,7 +51,7 @@ impl Instances {
                 let has_images = found.is_some_and(|it| !it.images.is_empty());
                 let is_running = (has_pods(&key) || has_images && kogge_health::is_custom(&key))
                     && found.is_none_or(|it| it.replicas != Some(0));
-                if is_running || is_claim(&key) {
+                if is_running || key.is_claim() {
                     all.entry(key).or_default().push(Running {
                         cluster: instance.cluster.to_owned(),
                         owner: ObjectKey::of(&owner),
@@ -78,10 +78,10 @@ impl Instances {
                 }
                 let name = Instance::name_on_hub(&key.name, &copy.cluster);
                 let object = ObjectKey { name, ..key.clone() };
-                if is_claim(key) || key.kind == "StatefulSet" {
+                if key.is_claim() || key.kind == "StatefulSet" {
                     loss.data.push(Remark::new(&object, format!("on {}", copy.cluster)));
                 }
-                if !is_claim(key) {
+                if !key.is_claim() {
                     let others = copies.iter().filter(|it| !lost.contains(&it.cluster));
                     let (impact, reason) = copy.impact(&others.collect::<Vec<_>>());
                     let instance_on = Some(copy.cluster.clone());
@@ -116,10 +116,6 @@ impl Running {
 fn has_pods(key: &ObjectKey) -> bool {
     !["DaemonSet", "Job"].contains(&key.kind.as_str())
         && object::pod_template_path(&key.group, &key.kind).is_some()
-}
-
-fn is_claim(key: &ObjectKey) -> bool {
-    key.group.is_empty() && key.kind == "PersistentVolumeClaim"
 }
 
 /// A copy whose agent cannot report it has the benefit of the doubt.

@@ -9,11 +9,13 @@ use kogge_api::{
     rollout::RolloutRequest,
 };
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, RequestInfo, status::Failure};
-use kogge_model::well_known::{CORDON_TAINT, OPEN_UNTIL};
-use kogge_state::adopt::is_reapplied;
+use kogge_model::{
+    ObjectKey,
+    well_known::{CORDON_TAINT, OPEN_UNTIL},
+};
+use kogge_state::{adopt::is_reapplied, rollouts::OPERATE};
 use serde_json::{Map, Value};
 
-pub const VERB: &str = "operate";
 pub const KINDS: [Kind; 6] =
     [CLUSTER, CLUSTER_ROLLOUT, FEDERATION, HELM_RELEASE, KUSTOMIZATION, ROLLOUT];
 
@@ -24,24 +26,17 @@ fn is_operated(group: &str, resource: &str, subresource: &str) -> bool {
 pub(super) fn lesser_verb(request: &RequestInfo) -> Option<&'static str> {
     let is_patch = request.is_resource && request.verb == "patch";
     (is_patch && is_operated(&request.group, &request.resource, &request.subresource))
-        .then_some(VERB)
+        .then_some(OPERATE)
 }
 
 /// Checks the update of a user who has no other right to it.
 pub(super) fn review(request: &AdmissionRequest, server: &ApiServer) -> Result<(), Failure> {
     let resource = &request.resource;
     let user = &request.user;
+    let namespace = request.namespace.as_deref().unwrap_or_default();
     let may = |verb: &str| {
-        let wanted = RequestInfo {
-            is_resource: true,
-            verb: verb.to_owned(),
-            group: resource.group.clone(),
-            resource: resource.plural.clone(),
-            namespace: request.namespace.clone().filter(|it| !it.is_empty()),
-            name: Some(request.name.clone()),
-            ..RequestInfo::default()
-        };
-        server.allows(user, &wanted)
+        let key = ObjectKey::new(&resource.group, &resource.kind, namespace, &request.name);
+        server.allows(user, &RequestInfo::of_object(verb, &resource.plural, &key))
     };
     if request.operation != Operation::Update
         || !is_operated(&resource.group, &resource.plural, &request.subresource)

@@ -54,16 +54,7 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
 }
 
 fn may_read(hub: &Context, user: &User, secret: &ObjectKey) -> bool {
-    let get = RequestInfo {
-        is_resource: true,
-        verb: "get".to_owned(),
-        version: "v1".to_owned(),
-        resource: "secrets".to_owned(),
-        namespace: Some(secret.namespace.clone()),
-        name: Some(secret.name.clone()),
-        ..RequestInfo::default()
-    };
-    hub.server.allows(user, &get)
+    hub.server.allows(user, &RequestInfo::of_object("get", "secrets", secret))
 }
 
 fn of_cluster(object: &Value) -> Vec<Use> {

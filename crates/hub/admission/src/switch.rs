@@ -17,19 +17,9 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
     let Some(rollout) = rollout.filter(|it| is_owner(&key) && it.has_approval()) else {
         return Ok(());
     };
-    let namespace = Some(rollout.key.namespace.clone()).filter(|it| !it.is_empty());
-    let kind = if namespace.is_some() { ROLLOUT } else { CLUSTER_ROLLOUT };
+    let kind = if rollout.key.namespace.is_empty() { CLUSTER_ROLLOUT } else { ROLLOUT };
     let may = |verb: &&str| {
-        let wanted = RequestInfo {
-            is_resource: true,
-            verb: (*verb).to_owned(),
-            group: kind.group.to_owned(),
-            resource: kind.plural.to_owned(),
-            namespace: namespace.clone(),
-            name: Some(rollout.key.name.clone()),
-            ..RequestInfo::default()
-        };
-        hub.server.allows(&request.user, &wanted)
+        hub.server.allows(&request.user, &RequestInfo::of_object(verb, kind.plural, &rollout.key))
     };
     if APPROVING_VERBS.iter().any(may) {
         return Ok(());

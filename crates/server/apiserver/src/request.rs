@@ -1,7 +1,10 @@
 //! Parses method and path of a request. Query and body are parsed later.
 
 use http::Method;
-use kogge_model::well_known::{CERTIFICATES_GROUP, RBAC_GROUP};
+use kogge_model::{
+    ObjectKey,
+    well_known::{CERTIFICATES_GROUP, RBAC_GROUP},
+};
 use percent_encoding::percent_decode_str;
 
 /// The groups whose names may have characters that clients escape, such as `:` or a space.
@@ -38,6 +41,20 @@ pub struct RequestInfo {
 }
 
 impl RequestInfo {
+    /// The request for a verb on an object, to ask for a right. An empty namespace or name stands for all.
+    pub fn of_object(verb: &str, plural: &str, key: &ObjectKey) -> Self {
+        let some = |text: &String| Some(text.clone()).filter(|it| !it.is_empty());
+        Self {
+            is_resource: true,
+            verb: verb.to_owned(),
+            group: key.group.clone(),
+            resource: plural.to_owned(),
+            namespace: some(&key.namespace),
+            name: some(&key.name),
+            ..Self::default()
+        }
+    }
+
     /// `watch` is true if the query requests a watch.
     pub fn parse(method: &Method, path: &str, watch: bool) -> Self {
         let segments: Vec<&str> = path.split('/').filter(|it| !it.is_empty()).collect();

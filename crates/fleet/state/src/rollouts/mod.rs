@@ -26,8 +26,10 @@ use serde_json::Value;
 use self::revision::Revision;
 use crate::{policies, templates};
 
+/// The verb of RBAC for on-call duty.
+pub const OPERATE: &str = "operate";
 /// Each of these rights to a rollout is enough for its approvals.
-pub const APPROVING_VERBS: [&str; 3] = ["operate", "patch", "update"];
+pub const APPROVING_VERBS: [&str; 3] = [OPERATE, "patch", "update"];
 
 #[derive(Clone)]
 pub struct Rollout {

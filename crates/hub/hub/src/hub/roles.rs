@@ -104,7 +104,7 @@ fn for_tenants() -> [Value; 3] {
 
 fn for_on_call() -> [Value; 2] {
     const TO_ON_CALL: &str = "rbac.kogge.dev/aggregate-to-on-call";
-    let verbs = [VIEW.verbs, &[on_call::VERB]].concat();
+    let verbs = [VIEW.verbs, &[kogge_state::rollouts::OPERATE]].concat();
     let mut rules: Vec<_> =
         on_call::KINDS.iter().map(|it| rule(&verbs, &[it.group], &[it.plural])).collect();
     rules.push(rule(

@@ -20,16 +20,9 @@ impl Reader {
             let found = registry.stored().find(|it| it.group == key.group && it.kind == key.kind);
             found.map(|it| it.plural.clone())
         };
-        let request = RequestInfo {
-            is_resource: true,
-            verb: verb.to_owned(),
-            group: key.group.clone(),
-            resource: plural(&self.live).or_else(|| plural(&self.copy)).unwrap_or_default(),
-            namespace: Some(namespace(key).to_owned()).filter(|it| !it.is_empty()),
-            name: Some(key.name.clone()),
-            ..RequestInfo::default()
-        };
-        self.live.hub.server.allows(&self.user, &request)
+        let plural = plural(&self.live).or_else(|| plural(&self.copy)).unwrap_or_default();
+        let inside = ObjectKey { namespace: namespace(key).to_owned(), ..key.clone() };
+        self.live.hub.server.allows(&self.user, &RequestInfo::of_object(verb, &plural, &inside))
     }
 
     /// Whether the caller may see an object with its clusters. A Namespace goes to the clusters of

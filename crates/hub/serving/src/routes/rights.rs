@@ -32,18 +32,9 @@ impl Routes {
         resource: &str,
         key: &ObjectKey,
     ) -> Result<(), Refusal> {
-        let some = |text: &str| Some(text.to_owned()).filter(|it| !it.is_empty());
         let (plural, subresource) = resource.split_once('/').unwrap_or((resource, ""));
-        let request = RequestInfo {
-            is_resource: true,
-            verb: verb.to_owned(),
-            group: key.group.clone(),
-            resource: plural.to_owned(),
-            subresource: subresource.to_owned(),
-            namespace: some(&key.namespace),
-            name: some(&key.name),
-            ..RequestInfo::default()
-        };
+        let subresource = subresource.to_owned();
+        let request = RequestInfo { subresource, ..RequestInfo::of_object(verb, plural, key) };
         if self.positions.server.allows(user, &request) {
             return Ok(());
         }

@@ -81,6 +81,10 @@ impl fmt::Display for Policy {
 }
 
 impl Policy {
+    pub fn key(&self) -> kogge_model::ObjectKey {
+        kogge_api::policy::key(self.namespace.as_deref(), &self.name)
+    }
+
     /// Returns false only if the policy selects no template with this key, whatever its labels.
     pub fn may_select(&self, kind: &str, namespace: &str, name: &str) -> bool {
         let is_match =

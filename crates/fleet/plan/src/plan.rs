@@ -96,6 +96,12 @@ pub enum Action {
 }
 
 impl Plan {
+    /// Whether a switch changes an object on a cluster, or runs a hook.
+    pub fn does_more_than_take_over(&self) -> bool {
+        let mut changes = self.clusters.iter().flat_map(|it| &it.changes);
+        !self.hooks.is_empty() || changes.any(|it| it.action != Action::TakeOver)
+    }
+
     /// Whether anything would change now, on the hub or on a cluster, or a loss would do harm.
     pub fn has_changes(&self) -> bool {
         let mut on_clusters = self.clusters.iter().flat_map(|it| &it.changes);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
     Condition, Message, condition,
-    kind::{CLUSTER_POLICY, CLUSTER_ROLLOUT, POLICY, ROLLOUT},
+    kind::{CLUSTER_ROLLOUT, ROLLOUT},
     reason,
 };
 use kogge_flux_core::{
@@ -136,10 +136,7 @@ impl<'a> StagedRemoval<'a> {
 }
 
 fn inputs(hub: &Context, parent: &Owner) -> Vec<ObjectKey> {
-    let policy = hub.fleet.instance_policy(&parent.stored).map(|policy| match &policy.namespace {
-        Some(namespace) => POLICY.key(namespace, &policy.name),
-        None => CLUSTER_POLICY.key("", &policy.name),
-    });
+    let policy = hub.fleet.instance_policy(&parent.stored).map(|it| it.key());
     let sources = stages::source_keys(&parent.stored).into_iter().chain(parent.source());
     let is_allowed =
         |it: &ObjectKey| hub.tenants.allows_reference(&parent.key.namespace, &it.namespace);

@@ -11,7 +11,7 @@ use kogge_owners::{
     lineage::has_instances,
     owner::{Owner, is_owner},
 };
-use kogge_plan::{Action, Plan, Request};
+use kogge_plan::{Plan, Request};
 use serde_json::{Value, json};
 
 use super::{
@@ -72,7 +72,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         out.flush()?;
         ensure!(plan.errors.is_empty(), "{key} cannot switch yet, so nothing was changed");
         ensure!(
-            args.allow_changes || !changes_clusters(&plan),
+            args.allow_changes || !plan.does_more_than_take_over(),
             "the instances would differ from the running objects, so nothing was changed; give {key} overrides \
              with the same effect, or pass --allow-changes"
         );
@@ -91,11 +91,6 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 
 fn state(parent: &Owner) -> &str {
     parent.condition(condition::READY).map_or("", |it| &it.message)
-}
-
-fn changes_clusters(plan: &Plan) -> bool {
-    let mut changes = plan.clusters.iter().flat_map(|it| &it.changes);
-    !plan.hooks.is_empty() || changes.any(|it| it.action != Action::TakeOver)
 }
 
 async fn request(

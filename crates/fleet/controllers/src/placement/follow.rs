@@ -30,8 +30,7 @@ const MOST_NAMED: usize = 5;
 /// Finds the clusters of the workloads that the template follows.
 pub(super) fn observe(hub: &Context, policies: &Policies, seen: &mut Observed) {
     let Some(template) = &seen.template else { return };
-    let selecting = seen.policy.as_ref();
-    let selecting = selecting.map(|it| kogge_api::policy::key(it.namespace.as_deref(), &it.name));
+    let selecting = seen.policy.as_ref().map(kogge_placement::Policy::key);
     let Some(policy) = selecting.or_else(|| policy_key(&seen.binding.as_ref()?.metadata)) else {
         return;
     };

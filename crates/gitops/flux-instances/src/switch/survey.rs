@@ -48,6 +48,8 @@ pub struct Survey {
     pub obstacles: Vec<String>,
     /// A change of the owner waits for its hooks to be staged. It follows as the next revision.
     pub has_held_change: bool,
+    /// The version of the instances' chart, if the release has another one. Only a plan builds that chart.
+    pub other_chart: Option<String>,
     /// The clusters have switched before a restore of the hub, which does not know their version. Each gets its
     /// instance only with its stage.
     pub are_clusters_ahead: bool,

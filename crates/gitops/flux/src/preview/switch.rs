@@ -37,8 +37,6 @@ pub struct Planned {
     pub hooks: Vec<ObjectKey>,
     /// Inputs that the instance reads on its cluster change these objects, or this release.
     pub changed_by_inputs: Vec<ObjectKey>,
-    /// The version of the instance's chart, if the release has another one.
-    pub other_chart: Option<String>,
 }
 
 /// `real` has the owner's templates as their author wrote them. The result is by cluster.
@@ -51,7 +49,7 @@ pub async fn plan(
 ) -> io::Result<(Survey, BTreeMap<String, Result<Planned, String>>)> {
     let kind =
         if owner.is_release() { super::HELM_RELEASE } else { kogge_api::kind::KUSTOMIZATION };
-    let survey = Parents::new(hub.clone(), kind).survey(&owner, &policy).await;
+    let mut survey = Parents::new(hub.clone(), kind).survey(&owner, &policy).await;
     let mut all = BTreeMap::new();
     if !survey.obstacles.is_empty() {
         return Ok((survey, all));
@@ -65,15 +63,17 @@ pub async fn plan(
     let scratch = tempfile::tempdir()?;
     let sides = [(); 2].map(|()| Side::new(hub.clone(), git.clone(), scratch.path()));
     let mut renderer = Renderer::new(&sides, Versions::Newest);
-    let other_chart =
-        if survey.has_held_change { Ok(None) } else { other_chart(&sides[0], &owner).await };
+    if !survey.has_held_change {
+        match other_chart(&sides[0], &owner).await {
+            Ok(version) => survey.other_chart = version,
+            Err(why) => survey.obstacles.push(why),
+        }
+    }
     for (cluster, instances) in &survey.instances {
         let planned = match &stored {
             Some(stored) => {
                 let running = Some(stored).filter(|_| survey.clusters.contains(cluster));
-                let planned = of_release(&mut renderer, instances, running, cluster, &real).await;
-                let other = other_chart.clone();
-                planned.and_then(|it| Ok(Planned { other_chart: other?, ..it }))
+                of_release(&mut renderer, instances, running, cluster, &real).await
             }
             None => of_kustomization(&sides[0], instances, &real).await,
         };
@@ -161,7 +161,6 @@ async fn of_release(
         objects: changed(real, objects),
         hooks: hooks.iter().map(ObjectKey::of).collect(),
         changed_by_inputs: Vec::from_iter(parent.filter(|_| has_other_inputs)),
-        other_chart: None,
     })
 }
 

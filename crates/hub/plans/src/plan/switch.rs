@@ -20,10 +20,7 @@ use kogge_owners::{
 use kogge_placement::Policy;
 use kogge_plan::{Action, Change, Field, Hook, Plan, Remark, list};
 use kogge_stages::fleet::flux_context;
-use kogge_state::{
-    policies,
-    rollouts::{APPROVING_VERBS, revision::owner_of},
-};
+use kogge_state::rollouts::{APPROVING_VERBS, revision::owner_of};
 use kogge_sync::{pod::runs_once, strip::strip};
 use serde_json::Value;
 use tokio::runtime::Handle;
@@ -66,7 +63,6 @@ pub(super) async fn plan(
             format!("a switch reaches all stages, and you may not approve {rollout}"),
         ));
     }
-    let mut other_chart = None;
     let mut hooks: BTreeMap<ObjectKey, Vec<String>> = BTreeMap::new();
     for (cluster, planned) in clusters {
         match planned {
@@ -75,28 +71,21 @@ pub(super) async fn plan(
                     hooks.entry(hook.clone()).or_default().push(cluster.clone());
                 }
                 add_cluster(reader, &owner, &survey, &cluster, &planned, &mut plan);
-                other_chart = planned.other_chart;
             }
             Err(why) => plan.errors.push(Remark::new(key, format!("on {cluster}: {why}"))),
         }
     }
     plan.hooks.extend(hooks.into_iter().map(|(object, clusters)| Hook { object, clusters }));
     if plan.errors.is_empty() {
-        let changes =
-            plan.clusters.iter().flat_map(|it| &it.changes).any(|it| it.action != Action::TakeOver);
-        let warnings = warnings(&owner, &survey, other_chart, changes);
+        let warnings = warnings(&owner, &survey, plan.does_more_than_take_over());
         plan.warnings.extend(warnings.into_iter().map(|it| Remark::new(key, it)));
     }
     Ok(plan)
 }
 
-fn warnings(
-    owner: &Owner,
-    survey: &Survey,
-    other_chart: Option<String>,
-    has_changes: bool,
-) -> Vec<String> {
+fn warnings(owner: &Owner, survey: &Survey, has_changes: bool) -> Vec<String> {
     let mut all = Vec::new();
+    let other_chart = survey.other_chart.as_ref();
     let is_staged = survey.rollout.is_some();
     let upgrades = owner.is_release() && (survey.needs_upgrade() || other_chart.is_some());
     all.extend(
@@ -133,14 +122,8 @@ fn policy(
     if let Some(named) = all.select_for_instances(&owner.stored) {
         return Some(named);
     }
-    let key = |policy: &Policy| {
-        let namespace = policy.namespace.as_deref();
-        let kind =
-            if namespace.is_some() { "PropagationPolicy" } else { "ClusterPropagationPolicy" };
-        ObjectKey::new(policies::GROUP, kind, namespace.unwrap_or_default(), &policy.name)
-    };
     let mut placing: BTreeMap<_, _> =
-        templates.values().filter_map(|it| all.select(it)).map(|it| (key(&it), it)).collect();
+        templates.values().filter_map(|it| all.select(it)).map(|it| (it.key(), it)).collect();
     if placing.len() != 1 {
         let names = if placing.is_empty() {
             "no policy".to_owned()
@@ -227,7 +210,7 @@ fn add_cluster(
         }
     }
     // No stage holds the upgrade, so the command must stop for it.
-    if planned.other_chart.is_some()
+    if survey.other_chart.is_some()
         && survey.rollout.is_none()
         && !changes.iter().any(|it| it.object == owner.key)
     {

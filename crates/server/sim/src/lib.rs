@@ -7,6 +7,7 @@
 //! (all of them over an API server). `kubelet_api` serves logs, exec and port forwarding, with
 //! `streams` (the protocols) and `container` (the programs). `metrics` serves `kubectl top`.
 
+mod claim_protection;
 mod config;
 mod container;
 mod controllers;

@@ -9,7 +9,9 @@ use kogge_store::Store;
 use tokio::task::JoinSet;
 
 use crate::{
-    Faults, GroupSpec, NodesConfig, controllers,
+    Faults, GroupSpec, NodesConfig,
+    claim_protection::ClaimProtection,
+    controllers,
     jobs::JobLabels,
     kubelet::Kubelet,
     kubelet_api::{InProcess, KubeletApi},
@@ -64,6 +66,7 @@ impl SimMember {
             kinds: resource_metrics::rows(),
             admission: vec![
                 Arc::new(JobLabels),
+                Arc::new(ClaimProtection),
                 Arc::new(RawRevisions::default()),
                 Arc::new(PodPriority(store.clone())),
             ],

@@ -16,14 +16,16 @@ use super::{
     kind::{Key, Kind},
     pods::is_active,
 };
-use crate::storage::{
-    PROVISIONER, any_zone, claim_reference, needs_selection, new_volume, zone_of,
+use crate::{
+    claim_protection::FINALIZER,
+    storage::{PROVISIONER, any_zone, claim_reference, needs_selection, new_volume, zone_of},
 };
 
 pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
-    let Some(claim) = cache.get(key).filter(|it| !object::is_deleting(it)) else {
-        return Vec::new();
-    };
+    let Some(claim) = cache.get(key) else { return Vec::new() };
+    if object::is_deleting(claim) {
+        return Vec::from_iter(end_protection(cache, key, claim));
+    }
     if claim["status"]["phase"] == "Bound" {
         return Vec::new();
     }
@@ -55,6 +57,19 @@ pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
         }
     }
     bind_or_provision(cache, claim, class, node)
+}
+
+/// Lets a deleted claim go once no pod on a node names it. As in Kubernetes, a finished pod counts too.
+fn end_protection(cache: &Cache, key: &Key, claim: &Value) -> Option<Effect> {
+    let uses = |pod: &Value| {
+        pod["spec"]["nodeName"].is_string() && claims_of(pod).any(|name| name == key.name)
+    };
+    let mut others = object::items(claim, "/metadata/finalizers").to_vec();
+    others.remove(others.iter().position(|it| it == FINALIZER)?);
+    let version = object::resource_version(claim);
+    let patch = json!({"metadata": {"finalizers": others, "resourceVersion": version}});
+    let is_used = cache.in_namespace(Kind::Pod, &key.namespace).any(uses);
+    (!is_used).then(|| Effect::Patch { key: key.clone(), subresource: None, patch })
 }
 
 /// `node` is the node that has to mount the volume, if it is known.
@@ -219,6 +234,25 @@ mod tests {
         let patch = json!({"spec": {"storageClassName": "standard"}});
         let want = Effect::Patch { key: key(), subresource: None, patch };
         assert_eq!(claim(&cache, &key()), [want]);
+    }
+
+    #[test]
+    fn a_finished_pod_keeps_a_deleted_claim() {
+        let mut cache = Cache::default();
+        let metadata =
+            json!({"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": [FINALIZER]});
+        set(&mut cache, Kind::PersistentVolumeClaim, "data", &json!({"metadata": metadata}));
+        let volumes = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+        set(&mut cache, Kind::Pod, "pending", &json!({"spec": {"volumes": volumes}}));
+        assert_eq!(claim(&cache, &key()).len(), 1);
+        let spec = json!({"nodeName": "n", "volumes": volumes});
+        set(
+            &mut cache,
+            Kind::Pod,
+            "done",
+            &json!({"spec": spec, "status": {"phase": "Succeeded"}}),
+        );
+        assert_eq!(claim(&cache, &key()), []);
     }
 
     #[test]

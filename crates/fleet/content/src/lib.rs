@@ -1,6 +1,8 @@
 //! Finds the objects on a cluster that the deletion of a Namespace or of a CustomResourceDefinition
 //! would take along. Agents, Kustomizations and runs of Helm all call [`reason_to_keep`] before they
-//! delete one.
+//! delete one. Before they delete a PVC, agents and runs of Helm call [`free_claim`].
+
+mod finished_hooks;
 
 use std::collections::BTreeSet;
 
@@ -10,6 +12,8 @@ use kogge_model::{
     well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, IMPORTED_LABEL, ROOT_CA},
 };
 use serde_json::Value;
+
+pub use self::finished_hooks::free_claim;
 
 /// Whether the caller deletes a live object anyway.
 pub type Goes<'a> = &'a (dyn Fn(&Value) -> bool + Sync);

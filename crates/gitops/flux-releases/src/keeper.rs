@@ -29,7 +29,7 @@ use kogge_sync::{
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
-use super::{Subject, holds::Renders, objects::entry, rivals};
+use super::{Subject, finished_hooks, holds::Renders, objects::entry, rivals};
 
 pub(super) type Fates = BTreeMap<ObjectKey, Fate>;
 
@@ -109,6 +109,9 @@ impl Keeper {
                 let to = &this.subject.to;
                 if stays.is_none() && !to.is_remote() && !is_hook_or_revision(&live) {
                     request::announce(to, &request::of(&to.hub, &this.subject.owner()), &live);
+                }
+                if stays.is_none() {
+                    finished_hooks::free_claim(&this.subject, &ObjectKey::of(&live)).await;
                 }
                 stays.is_some()
             })

@@ -162,6 +162,7 @@ async fn delete(subject: &Subject, admitted: &Admitted, live: &Value) -> Result<
     }
     request::announce(to, &request::of(&to.hub, &subject.owner()), live);
     let resource = to.resource(object::text(live, "/apiVersion"), &key.kind).await?;
+    finished_hooks::free_claim(subject, &key).await;
     // The deletion fails if another owner has written the object since it was read.
     let resource_version = Some(object::resource_version(live).to_owned());
     let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
@@ -183,9 +184,9 @@ pub(super) async fn await_end(subject: &Subject) -> Result<(), Obstacle> {
     {
         return Ok(());
     }
-    // After a failure the removal only goes on waiting, and names the volume.
-    if to.cluster().is_some() {
-        let _ = finished_hooks::delete(subject, &keys).await;
+    // A hook may have finished only after the deletion of its volume.
+    for key in keys.iter().filter(|it| to.get(it).is_some_and(|live| live.is_deleting())) {
+        finished_hooks::free_claim(subject, key).await;
     }
     removal::ending(to, &subject.owner(), &keys)
         .map_or(Ok(()), |why| Err(obstacle(removal::wait(me, &why))))

@@ -6,6 +6,7 @@ use kogge_model::{
     secrets::without_values,
     well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
 };
+use kogge_sync::ownership::is_applied;
 use serde_json::{Value, json};
 
 use super::{EffectResult, FailureKind, claims, users};
@@ -101,6 +102,12 @@ async fn try_delete(
     let resource = client.resource_of_kind(&key.group, &key.kind).await?;
     if let Some(message) = users::of(client, key).await? {
         return Ok(EffectResult::InUse { message });
+    }
+    // The agent would create a desired Pod again, so it deletes only the pods of Jobs.
+    let is_own = |hook: &Value| hook["kind"] == "Job" && is_applied(hook);
+    match kogge_content::free_claim(client, key, &is_own).await {
+        Err(error) if !error.is_forbidden() => return Err(error),
+        _ => {}
     }
     let options = DeleteOptions {
         uid: Some(meta.uid.clone()),

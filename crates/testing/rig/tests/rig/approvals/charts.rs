@@ -51,7 +51,7 @@ pub(super) struct Fleet {
 
 impl Fleet {
     /// Both clusters run the tag 1. `more` has further fields of the HelmRelease's spec.
-    fn or_skip(way: Way, more: &str) -> Option<Self> {
+    pub fn or_skip(way: Way, more: &str) -> Option<Self> {
         Self::with_or_skip(way, more, HOOKS)
     }
 
@@ -115,7 +115,7 @@ spec: {{interval: 10m, targetNamespace: default, values: {{tag: '1'}}, {more} ch
         self.on_clusters("deploy web -o jsonpath={.spec.template.spec.containers[0].image}")
     }
 
-    fn jobs(&self) -> [String; 2] {
+    pub fn jobs(&self) -> [String; 2] {
         self.on_clusters("jobs -o jsonpath={.items[*].metadata.name}")
     }
 }
@@ -282,63 +282,4 @@ fn stage_has_its_timeout_during_the_first_run_of_helm() {
     fleet.hub.apply(policy("second", "", ""));
     fleet.hub.apply(second);
     fleet.reports("stage canary is not healthy after 5s");
-}
-
-#[test]
-fn finished_hook_does_not_keep_the_volume_of_a_removed_instance() {
-    let objects = "{apiVersion: v1, kind: PersistentVolumeClaim,
-  metadata: {name: data, finalizers: [kubernetes.io/pvc-protection]},
-  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
-{{- range list \"data\" \"other\" }}
----
-apiVersion: batch/v1
-kind: Job
-metadata: {name: {{ . }}, annotations: {helm.sh/hook: post-install}}
-spec:
-  template:
-    metadata: {annotations: {kogge.dev/sim-duration: 1s}}
-    spec:
-      restartPolicy: Never
-      containers: [{name: job, image: job}]
-      volumes: [{name: it, {{ if eq . \"data\" }}persistentVolumeClaim: {claimName: data}{{ else }}emptyDir: {}{{ end }} }]
-{{- end }}
-";
-    let Some(fleet) = Fleet::with_or_skip(Way::Instances, "install: {disableWait: true},", objects)
-    else {
-        return;
-    };
-    assert_eq!(fleet.jobs(), ["data other", "data other"]);
-    fleet.hub.delete(format!("{RELEASE} --wait=false"));
-    for at in [0, 1] {
-        fleet.host.cluster(at).wait_gone("get job data");
-    }
-    assert_eq!(fleet.jobs(), ["other", "other"]);
-}
-
-#[test]
-fn watched_values_reach_an_instance_when_their_stage_does() {
-    let Some(fleet) = Fleet::or_skip(Way::Instances, "") else { return };
-    let values = |tag: &str| {
-        fleet.hub.apply(format!(
-            "{{apiVersion: v1, kind: ConfigMap, data: {{values.yaml: 'tag: {tag}'}},
-              metadata: {{name: values, namespace: default, labels: {{reconcile.fluxcd.io/watch: Enabled}}}}}}"
-        ));
-    };
-    let production = fleet.host.cluster(1);
-    values("old");
-    production.shows("get configmaps", "values");
-    fleet.hub.apply(policy("second", "", "") + "---
-{apiVersion: kogge.dev/v1alpha1, kind: StagedRollout, metadata: {name: values, namespace: default}, spec: {
-  resourceSelectors: [{apiVersion: v1, kind: ConfigMap}], stages: [{name: all, approval: true}]}}");
-    fleet.hub.apply(
-        "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: second, namespace: default}, spec: {
-          interval: 1h, targetNamespace: second, install: {createNamespace: true}, valuesFrom: [{kind: ConfigMap, name: values}],
-          chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: shop, namespace: kogge-system}}}}}",
-    );
-    fleet.hub.shows("get helmrelease second", "True");
-    values("new");
-    fleet.hub.shows("get stagedrollout values -o jsonpath={.status.phase}", "WaitingForApproval");
-    production.shows("get deploy web -n second -o wide", "web:old");
-    ask(&fleet.hub, "stagedrollout values", Approve);
-    production.shows("get deploy web -n second -o wide", "web:new");
 }

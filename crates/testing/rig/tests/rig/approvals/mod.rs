@@ -1,6 +1,8 @@
 //! While a stage waits for an approval, nothing of that revision has happened on its clusters.
 
 mod chart_switch;
+mod chart_values;
+mod chart_volumes;
 mod charts;
 mod previews;
 mod removals;

@@ -1,0 +1,76 @@
+//! Instances of a chart whose `valuesFrom` a policy places under stages. These tests run the binary and Helm.
+
+use kogge_api::rollout::RolloutRequest::Approve;
+use kogge_rig::instances::policy;
+
+use super::{WAITS, ask, charts::Fleet};
+use crate::going_back::Way;
+
+const STAGES: &str = "stagedrollout values";
+
+impl Fleet {
+    /// `metadata` has further fields of the ConfigMap's metadata.
+    fn set_values(&self, tag: &str, metadata: &str) {
+        self.hub.apply(format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: values, namespace: default, {metadata}}},
+              data: {{values.yaml: '{{tag: {tag}, events: [pre-upgrade, post-rollback]}}'}}}}"
+        ));
+    }
+
+    /// Installs the chart once more, into the namespace `second`.
+    fn add_release(&self) {
+        self.host.cluster(1).shows("get configmaps", "values");
+        self.hub.apply(policy("second", "", ""));
+        self.hub.apply(
+            "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: second, namespace: default}, spec: {
+              interval: 1h, targetNamespace: second, install: {createNamespace: true}, valuesFrom: [{kind: ConfigMap, name: values}],
+              chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: shop, namespace: kogge-system}}}}}",
+        );
+        self.hub.shows("get helmrelease second", "True");
+    }
+
+    fn stage_values(&self, selectors: &str, stages: &str) {
+        self.hub.apply(format!(
+            "{{apiVersion: kogge.dev/v1alpha1, kind: StagedRollout, metadata: {{name: values, namespace: default}},
+              spec: {{resourceSelectors: [{{apiVersion: v1, kind: ConfigMap}}, {selectors}], stages: [{stages}]}}}}"
+        ));
+        self.reports_values("is on all stages");
+    }
+
+    #[track_caller]
+    fn reports_values(&self, text: &str) {
+        self.hub.shows(format!("get {STAGES} -o jsonpath={{.status.conditions[*].message}}"), text);
+    }
+}
+
+#[test]
+fn watched_values_reach_an_instance_when_their_stage_does() {
+    let Some(fleet) = Fleet::or_skip(Way::Instances, "") else { return };
+    let watched = "labels: {reconcile.fluxcd.io/watch: Enabled}";
+    fleet.set_values("old", watched);
+    fleet.add_release();
+    fleet.stage_values("", "{name: production, approval: true}");
+    fleet.set_values("new", watched);
+    fleet.reports_values(WAITS);
+    let production = fleet.host.cluster(1);
+    production.shows("get deploy web -n second -o wide", "web:old");
+    ask(&fleet.hub, STAGES, Approve);
+    production.shows("get deploy web -n second -o wide", "web:new");
+}
+
+#[test]
+fn release_and_its_undo_each_run_once_with_their_own_values() {
+    let Some(fleet) = Fleet::or_skip(Way::Instances, "") else { return };
+    fleet.set_values("old", "");
+    fleet.add_release();
+    fleet.stage_values(
+        "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease}",
+        "{name: canary, targetCluster: {clusterNames: [member1]}}, {name: production, approval: true}",
+    );
+    let jobs = || fleet.on_clusters("jobs -n second -o jsonpath={.items[*].metadata.name}");
+    fleet.set_values("new", "");
+    fleet.reports_values(WAITS);
+    assert_eq!(jobs(), ["pre-upgrade-new-2", ""]);
+    fleet.hub.kogge("rollout undo values").ok();
+    assert_eq!(jobs(), ["post-rollback-old-3 pre-upgrade-new-2", ""]);
+}

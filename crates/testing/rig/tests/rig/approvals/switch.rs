@@ -244,6 +244,24 @@ fn hub_that_restarts_in_each_step_finishes_the_switch() {
 }
 
 #[test]
+fn deletion_is_refused_until_the_switch_has_ended() {
+    let shop = start();
+    request(&shop);
+    let phase = || shop.hub.get(format!("{APP} -o jsonpath={{.status.switch.phase}}"));
+    let is_past_marking = (0..2000).any(|_| {
+        shop.rig.pass(Duration::from_millis(10));
+        !["", "Marking"].contains(&phase().as_str())
+    });
+    assert!(is_past_marking);
+    shop.hub.kubectl(format!("delete {APP} --wait=false")).fails("in the middle of its switch");
+    shop.shows_ready("app", "2 of 2 clusters");
+    shop.hub.delete(APP);
+    for cluster in shop.rig.members::<2>() {
+        cluster.wait_gone("get deploy web");
+    }
+}
+
+#[test]
 fn commit_during_the_switch_waits_for_the_approval() {
     let shop = start();
     let revision = status(&shop.hub, ALL).revision;

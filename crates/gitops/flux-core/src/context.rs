@@ -78,6 +78,8 @@ pub struct Placed {
     /// The cluster has applied the version that it should have.
     pub is_applied: bool,
     pub is_overridden: bool,
+    /// A user's rollout has given the cluster another version, for which the agent has not answered yet.
+    pub is_arriving: bool,
 }
 
 /// The user's rollout of a template or a parent.
@@ -153,8 +155,13 @@ pub trait Fleet: Send + Sync {
     /// The agent's answer to [`Self::watch`].
     fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight;
 
+    fn placed_on(&self, key: &ObjectKey, cluster: &str) -> Option<Placed>;
+
     /// By cluster.
-    fn placed(&self, key: &ObjectKey) -> BTreeMap<String, Placed>;
+    fn placed(&self, key: &ObjectKey) -> BTreeMap<String, Placed> {
+        let on = |it: &Cluster| Some((it.name.clone(), self.placed_on(key, &it.name)?));
+        self.clusters().iter().filter_map(on).collect()
+    }
 
     /// The objects that clusters get because of a template: itself, its namespace and its dependencies.
     fn placed_for(&self, template: &ObjectKey) -> BTreeSet<ObjectKey>;

@@ -315,6 +315,10 @@ impl Controller for KustomizationController {
         if it.spec.suspend {
             return Ok(None);
         }
+        if let Some(pause) = kogge_flux_core::destination::inputs::await_arrival(&self.hub, &owner)
+        {
+            return Ok(Some(pause));
+        }
         if deletes_objects(&it.spec)
             && !it.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER)
         {

@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use kogge_api::{Message, flux::RequestCause, reason};
+use kogge_api::{
+    Message,
+    flux::{InstanceStage, RequestCause},
+    reason,
+};
 use kogge_engine::runner::Requeue;
 use kogge_flux_core::{
     destination::{Admitted, Destination},
@@ -11,7 +15,7 @@ use kogge_flux_core::{
 use kogge_flux_removal::request;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
-    Action, Carried, Finished, Obstacle, Plan, Storage, Stored, crds,
+    Action, Carried, Finished, Obstacle, Plan, Storage, Stored, Wanted, crds,
     helm::{self, Activity, Job, Judge, Program, Readiness},
     next_check, origin_labels,
 };
@@ -145,7 +149,7 @@ impl ReleaseController {
             chart: Vec::new(),
             was_applied_on_server: self.was_applied_on_server(subject, done.action, storage).await,
             is_remote: subject.to.is_remote(),
-            is_undo: done.action == Action::Upgrade && subject.to.version == Change::Undo,
+            is_undo: done.action == Action::Upgrade && self.is_undo(subject, &done.wanted).await,
             is_recovering: self.hub.recovery.is_active(),
             access: self.hub.tenants.access(&subject.key.namespace),
             client: admitted.client().for_request(Some(&request)),
@@ -177,6 +181,21 @@ impl ReleaseController {
             drop(claim);
             result.map_err(|error| error.reworded(|text| helm::shortened(&secrets.hide(text))))
         });
+    }
+
+    /// Whether an upgrade belongs to an undo. Its values may come back later than its chart, when another instance
+    /// writes them. The upgrade then leads to a release that the cluster has had before.
+    async fn is_undo(&self, subject: &Subject, wanted: &Wanted) -> bool {
+        if subject.to.version == Change::Undo {
+            return true;
+        }
+        let stage = InstanceStage::of_metadata(&subject.it.metadata);
+        if !stage.is_some_and(|it| it.is_undo && it.has_gone_back) {
+            return false;
+        }
+        // Helm meets the same error, and reports it.
+        let secrets = self.secrets(subject).await.unwrap_or_default();
+        wanted.goes_back_in(secrets.iter().filter_map(|it| Stored::decode(it).ok()).collect())
     }
 
     /// The method of the revision that an action builds on.

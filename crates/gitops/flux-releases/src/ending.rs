@@ -76,7 +76,6 @@ impl ReleaseController {
             [started, release].map(|it| InstanceStage::kept_release(&it.metadata));
         started.metadata.generation != release.metadata.generation
             || was_kept != kept
-            || kept.is_none()
-                && self.chart(release).await.is_ok_and(|(chart, _)| chart.version != *running)
+            || self.wanted_version(release).await.is_some_and(|it| it != *running)
     }
 }

@@ -2,7 +2,7 @@
 
 use kogge_api::{
     Condition, condition, find_condition,
-    flux::{Dependency, HelmRelease, InstanceStage, ValuesReference},
+    flux::{Dependency, HelmRelease, ValuesReference},
     kind::HELM_RELEASE,
     reason,
 };
@@ -153,16 +153,11 @@ impl ReleaseController {
         }
         let is_passed_on = is_passed_on(&self.hub.cache, &dependency);
         let Ok(other) = serde_json::from_value::<HelmRelease>(dependency) else { return true };
-        if InstanceStage::kept_release(&other.metadata).is_some() {
-            return is_passed_on;
-        }
         let repository = |it: &HelmRelease| self.repository_of(it).map(|(key, _)| key);
         let is_built = self.repository_of(&other).is_none_or(|(_, is_built)| is_built)
             || repository(&other) != repository(&subject.it);
-        let wanted = self.chart(&other).await.map(|(chart, _)| chart.version);
-        is_passed_on
-            && is_built
-            && wanted.is_ok_and(|it| it == other.status.last_attempted_revision)
+        let wanted = self.wanted_version(&other).await;
+        is_passed_on && is_built && wanted == Some(other.status.last_attempted_revision)
     }
 
     fn repository_of(&self, release: &HelmRelease) -> Option<(ObjectKey, bool)> {
@@ -213,8 +208,7 @@ fn is_underway(subject: &Subject, input: &ObjectKey, found: &Cache) -> bool {
     let Some((cluster, template)) = subject.to.cluster().zip(template) else { return false };
     let differs = || found.value(input).is_none_or(|it| it["data"] != template["data"]);
     hub.fleet
-        .placed(input)
-        .get(cluster)
+        .placed_on(input, cluster)
         .is_some_and(|it| !it.is_applied || !it.is_overridden && differs())
 }
 

@@ -1,24 +1,37 @@
 //! Keeps an instance on the release that it has taken over from templates, until its stage has the next one.
 
 use kogge_api::{
-    flux::{DriftMode, InstanceStage},
+    flux::{DriftMode, HelmRelease, InstanceStage},
     reason,
 };
-use kogge_release::{Action, Obstacle};
+use kogge_release::{Action, Obstacle, Storage};
 
 use super::{ReleaseController, Stop, Subject, inputs::Inputs};
 
 impl ReleaseController {
+    /// The version of the chart that a release should have now. `None` if its source does not give that chart.
+    pub(super) async fn wanted_version(&self, release: &HelmRelease) -> Option<String> {
+        match InstanceStage::kept_release(&release.metadata) {
+            Some(kept) => Some(kept.chart_version),
+            None => self.chart(release).await.ok().map(|(chart, _)| chart.version),
+        }
+    }
+
     /// Replaces the wanted release if the instance's revision names one.
     pub(super) async fn keep_release(
         &self,
         subject: &mut Subject,
         inputs: &mut Inputs,
+        storage: &Storage,
     ) -> Result<(), Stop> {
         let Some(kept) = InstanceStage::kept_release(&subject.it.metadata) else { return Ok(()) };
-        let stored =
-            self.revision(subject, kept.version).await?.filter(|it| it.digest() == kept.digest);
-        let stored = stored.ok_or_else(|| awaits_next("Helm's history on the cluster lacks it"))?;
+        let stored = match storage.latest.as_ref().filter(|it| it.version == kept.version) {
+            Some(latest) => Some(latest.clone()),
+            None => self.revision(subject, kept.version).await?,
+        };
+        let stored = stored
+            .filter(|it| it.digest() == kept.digest)
+            .ok_or_else(|| awaits_next("Helm's history on the cluster lacks it"))?;
         inputs.wanted.keep(&stored);
         inputs.revision = kept.chart_version;
         // The spec may be that of the next revision.

@@ -57,7 +57,7 @@ use kogge_flux_core::{
     artifacts::git::Git,
     caveats,
     context::Shared,
-    destination::{Clients, Destination, Place, Writer},
+    destination::{Clients, Destination, Place, Writer, inputs::await_arrival},
     live, stages,
 };
 use kogge_flux_instances::Parents;
@@ -216,6 +216,7 @@ impl ReleaseController {
                 Box::pin(self.finish(subject)).await
             }
             None if subject.it.spec.suspend => Ok(None),
+            None if let Some(pause) = await_arrival(&self.hub, &subject.object) => Ok(Some(pause)),
             None => Box::pin(self.advance(subject)).await,
         }
     }
@@ -232,7 +233,7 @@ impl ReleaseController {
         self.hold(subject).await?;
         let mut inputs = self.inputs(subject).await?;
         let mut storage = self.storage(subject).await?;
-        self.keep_release(subject, &mut inputs).await?;
+        self.keep_release(subject, &mut inputs, &storage).await?;
         if let Some(stored) = &storage.latest {
             succession::check_maker(subject, stored)?;
         }

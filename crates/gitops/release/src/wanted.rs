@@ -115,6 +115,13 @@ impl Wanted {
             && stored.inputs.as_ref().is_none_or(|it| *it == self.inputs())
     }
 
+    /// Whether only an earlier one among all revisions of a release has this chart and these values.
+    pub fn goes_back_in(&self, mut all: Vec<Stored>) -> bool {
+        all.sort_by_key(|it| it.version);
+        all.pop().is_some_and(|latest| !self.is_like(&latest))
+            && all.iter().any(|it| self.is_like(it))
+    }
+
     fn has_chart_of(&self, stored: &Stored) -> bool {
         (&stored.chart_name, &stored.chart_version) == (&self.chart.name, &self.chart.version)
     }
@@ -129,6 +136,26 @@ mod tests {
         let revision = format!("{tag}sha256:0123456789abcdef");
         let found = ChartVersion::of_artifact("web", version, &revision).map(|it| it.version);
         assert_eq!(found.as_deref().map_err(String::as_str), want);
+    }
+
+    #[test]
+    fn upgrade_goes_back_only_to_an_earlier_chart_with_its_values() {
+        let values = |tag: &str| Map::from_iter([("tag".to_owned(), json!(tag))]);
+        let stored = |version, chart: &str, tag| Stored {
+            version,
+            chart_version: chart.to_owned(),
+            values: values(tag),
+            ..Stored::default()
+        };
+        let history = [stored(3, "1", "b"), stored(1, "1", "a"), stored(2, "2", "b")];
+        let goes_back = |chart: &str, tag| {
+            let chart = ChartVersion { version: chart.to_owned(), ..ChartVersion::default() };
+            Wanted::new(&HelmRelease::default(), chart, values(tag)).goes_back_in(history.to_vec())
+        };
+        assert!(goes_back("1", "a"));
+        assert!(!goes_back("1", "b"), "a forced upgrade");
+        assert!(!goes_back("1", "c"), "a rotation");
+        assert!(!goes_back("2", "a"));
     }
 
     #[test]

@@ -259,21 +259,28 @@ impl Fleet for FluxFleet {
         self.reports.sight(cluster, instance)
     }
 
-    fn placed(&self, key: &ObjectKey) -> BTreeMap<String, Placed> {
+    fn placed_on(&self, key: &ObjectKey, cluster: &str) -> Option<Placed> {
         let works = &self.hub.works;
-        let on = |cluster: &Cluster| {
-            let name = &cluster.name;
-            let work = works.get(name, key)?;
-            let report = self.reports.object_on(key, name).filter(|it| it.hash == work.hash);
-            let is_applied = !work.handling.suspended
-                && report.is_some_and(|it| it.outcome == Some(Outcome::Applied));
-            let is_overridden = works.overridden(name, key).iter().any(|it| it.work.key == *key);
-            Some((
-                name.clone(),
-                Placed { needed_by: works.templates(name, key), is_applied, is_overridden },
-            ))
+        let work = works.get(cluster, key)?;
+        let report = self.reports.object_on(key, cluster).filter(|it| it.hash == work.hash);
+        let outcome = report.and_then(|it| it.outcome);
+        let needed_by = works.templates(cluster, key);
+        let clusters = self.policies.clusters();
+        let ready = clusters.iter().find(|it| it.name == cluster && it.ready);
+        let is_arriving = |template: &ObjectKey| {
+            let staging = works.staging(template)?;
+            let rollout =
+                self.hub.rollouts.get(&staging.rollout).filter(|it| !it.is_for_windows())?;
+            let is_rendered =
+                staging.copies.get(cluster)?.revision == rollout.revision_on(ready?)?;
+            Some(!is_rendered || outcome.is_none() && !work.handling.suspended)
         };
-        self.policies.clusters().iter().filter_map(on).collect()
+        Some(Placed {
+            is_applied: !work.handling.suspended && outcome == Some(Outcome::Applied),
+            is_overridden: works.overridden(cluster, key).iter().any(|it| it.work.key == *key),
+            is_arriving: needed_by.iter().any(|it| is_arriving(it) == Some(true)),
+            needed_by,
+        })
     }
 
     fn placed_for(&self, template: &ObjectKey) -> BTreeSet<ObjectKey> {

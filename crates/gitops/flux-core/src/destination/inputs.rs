@@ -3,13 +3,15 @@
 //! An instance reads them on its cluster first, with its own rights. [`sharing`] decides which ones
 //! the hub gives.
 
+use std::time::Duration;
+
 use kogge_api::{ObjectMeta, flux::Instance, reason};
 use kogge_engine::cache::{Cache, Object};
 use kogge_model::{ObjectKey, Resource};
 use serde_json::Value;
 
 use super::sharing;
-use crate::context::Context;
+use crate::{context::Context, stages};
 
 /// The reason why an object must not run with the inputs that it has.
 pub struct Unread {
@@ -33,6 +35,19 @@ impl Unread {
 pub fn on_hub(reader: &ObjectMeta, key: &ObjectKey) -> [ObjectKey; 2] {
     let home = Instance::of_metadata(reader).map_or(&*key.namespace, |it| it.home);
     [ObjectKey::new(&key.group, &key.kind, home, &key.name), key.clone()]
+}
+
+/// The time until an instance should look again, if its next revision brings values or variables that the agent has
+/// yet to apply. A run before that would pair the files of one revision with the values of another.
+pub fn await_arrival(hub: &Context, reader: &Value) -> Option<Duration> {
+    const PAUSE: Duration = Duration::from_millis(500);
+    // Agents apply nothing during a recovery, which waits for the instances.
+    let instance = Instance::of(reader).filter(|_| !hub.recovery.is_active())?;
+    let is_arriving = |key: &ObjectKey| {
+        hub.fleet.placed_on(key, instance.cluster).is_some_and(|it| it.is_arriving)
+    };
+    (!stages::is_handled(reader) && sharing::values_of(reader).iter().any(is_arriving))
+        .then_some(PAUSE)
 }
 
 /// Returns a cache with the objects of `keys`, which are in the reader's namespace.

@@ -4,7 +4,7 @@ use kogge_api::rollout::{
     Phase,
     RolloutRequest::{Approve, Undo},
 };
-use kogge_rig::instances::{freeze, secret};
+use kogge_rig::instances::{config_map, freeze, kustomization, policy, secret};
 
 use super::{ALL, WAITS, ask, start_with_approval, status};
 use crate::{
@@ -127,4 +127,33 @@ fn why_names_the_wait_of_a_secret_that_a_workload_brings_along() {
     shop.hub.annotate("secret db", "kogge.dev/unstaged=true");
     reports(&shop, "is on all stages");
     assert_eq!(passwords(&shop), [NEW, NEW]);
+}
+
+#[test]
+fn instance_runs_a_revision_and_its_undo_with_their_own_variables() {
+    let mut shop = start_with_approval(Way::Instances);
+    shop.hub.apply(config_map("default", "tag", "a"));
+    shop.commit("second", &web("${value}").replace("web", "second"));
+    let variables = "postBuild: {substituteFrom: [{kind: ConfigMap, name: tag}]},";
+    let second = kustomization("second", "shop, namespace: kogge-system", "second", variables);
+    shop.hub.apply(policy("second", "", "") + &second.replacen("kogge-system", "default", 1));
+    reports(&shop, WAITS);
+    shop.rig.pass_seconds(30);
+    ask(&shop.hub, ALL, Approve);
+    reports(&shop, "is on all stages");
+    let image = "deploy second -o jsonpath={.spec.template.spec.containers[0].image}";
+    let images = |shop: &Shop| shop.rig.members().map(|it| it.get(image));
+    let delay_agent = |shop: &mut Shop, change: &dyn Fn(&Shop)| {
+        shop.rig.kill_agent("member1");
+        change(shop);
+        shop.rig.pass_seconds(3);
+        shop.rig.start_agent("member1");
+    };
+
+    delay_agent(&mut shop, &|shop| shop.hub.apply(config_map("default", "tag", "b")));
+    reports(&shop, WAITS);
+    assert_eq!(images(&shop), ["second:b", "second:a"]);
+    delay_agent(&mut shop, &|shop| ask(&shop.hub, ALL, Undo));
+    reports(&shop, "the clusters are back on revision");
+    assert_eq!(images(&shop), ["second:a", "second:a"]);
 }

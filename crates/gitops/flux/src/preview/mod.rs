@@ -3,7 +3,7 @@
 //! Both are rendered in the same way, without clusters and without secrets. So the author of a change
 //! cannot make a plan print a secret, and values that only a cluster has cause no difference.
 //!
-//! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
+//! Reading order: `side` expands the instances of one version, `releases` renders charts with `kept`, and this
 //! file pairs the results, with `fates` for those that stay. `commits` lists the commits between two revisions of a rollout. `recovery`
 //! compares the hub's version with the clusters instead, with `removals` for the deletions.
 //! `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the instances that replace templates.
@@ -12,6 +12,7 @@ mod apply;
 pub mod commit_effect;
 mod commits;
 mod fates;
+mod kept;
 mod recovery;
 mod release_warnings;
 mod releases;

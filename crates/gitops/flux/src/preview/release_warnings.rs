@@ -22,7 +22,7 @@ pub(super) fn hidden_values(release: Option<&Value>, both: &[Expanded; 2]) -> Op
     )))
 }
 
-/// The warning for a step from or to a release that was taken over from templates. No render gives that release.
+/// The warning for a step from or to a release that was taken over from templates.
 pub(super) fn kept_release(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
     let [old, new] = versions.map(|it| Some(InstanceStage::of(it?)?.kept_release));
     let step = match old.zip(new)? {
@@ -37,7 +37,7 @@ pub(super) fn kept_release(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
         _ => return None,
     };
     Some(Obstacle::Waits(format!(
-        "not fully planned: {step}; its objects are not compared, and some may be deleted"
+        "{step}; its text from Helm's record is hidden, and a field that comes from a Secret may show as a change"
     )))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::{
-    flux::{Artifact, HelmRelease, InstanceStage},
+    flux::{Artifact, HelmRelease, InstanceStage, KeptRelease},
     kind::{CLUSTER, HELM_CHART},
 };
 use kogge_flux_core::{
@@ -27,7 +27,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{
-    Objects,
+    Objects, kept,
     side::{Expanded, Side, unfetched},
 };
 
@@ -172,12 +172,10 @@ impl<'a> Renderer<'a> {
             planned = self.template(new.template.clone()).await.map_err(refuse)?;
             planned_input = Some(new.template);
         }
-        let is_kept = |it: &Template| InstanceStage::kept_release(&it.release.metadata).is_some();
         if let Some((old, new)) = old.as_ref().zip(planned_input.as_ref())
-            && (is_kept(&old.template) || is_kept(new))
+            && [&old.template, new].iter().any(|it| kept_of(it).is_some())
         {
-            let hooks = if is_kept(new) { Vec::new() } else { planned.hooks };
-            return Ok(Rendered { hooks, ..Rendered::default() });
+            return self.compare_with_kept(old, new, planned).await;
         }
         let Some(mut old) = old else {
             return Ok(Rendered {
@@ -201,14 +199,69 @@ impl<'a> Renderer<'a> {
         Ok(Rendered { objects: [first.objects, planned.objects], hooks })
     }
 
+    /// One of the versions is the release from before a switch. `planned` is the render of `new`.
+    async fn compare_with_kept(
+        &mut self,
+        old: &Input,
+        new: &Template,
+        planned: Render,
+    ) -> Result<Rendered, Obstacle> {
+        match [kept_of(&old.template), kept_of(new)] {
+            [Some(kept), None] => {
+                let recorded = self.recorded(&old.template.release, &kept, new, &planned).await?;
+                Ok(Rendered { objects: [recorded, planned.objects], hooks: planned.hooks })
+            }
+            [None, Some(kept)] if kept.overridden_on.is_empty() => {
+                let chart = archive(&self.sides[0], old, false).await.map_err(present)?;
+                let running = Template { chart, ..old.template.clone() };
+                let first = self.template(running.clone()).await.map_err(present)?;
+                let recorded = self.recorded(&new.release, &kept, &running, &first).await?;
+                Ok(Rendered { objects: [first.objects, recorded], hooks: Vec::new() })
+            }
+            _ => Ok(Rendered::default()),
+        }
+    }
+
+    /// The objects of a kept release, as far as a plan may show them beside `first`, a render of `other`.
+    async fn recorded(
+        &mut self,
+        instance: &HelmRelease,
+        kept: &KeptRelease,
+        other: &Template,
+        first: &Render,
+    ) -> Result<Objects, Obstacle> {
+        let unknown = |why| {
+            Obstacle::Waits(format!("not planned, so its changes and its hooks are unknown: {why}"))
+        };
+        let recorded = kept::recorded(&self.sides[0].hub, instance, kept).await.map_err(unknown)?;
+        let mut objects = self.locate(recorded, &Target::wanted(instance)).await.objects;
+        let second = self.template(other.clone()).await.map_err(unknown)?;
+        for (key, object) in &mut objects {
+            if let Some((first, second)) = first.objects.get(key).zip(second.objects.get(key)) {
+                keep_random(object, first, second);
+                kept::hide_unknown(object, first);
+            }
+        }
+        Ok(objects)
+    }
+
     async fn template(&mut self, template: Template) -> Result<Render, String> {
         let program = match &self.program {
             Some(found) => found,
             None => self.program.insert(Program::find().await?),
         };
-        let Target { name, namespace, .. } = Target::wanted(&template.release);
+        let target = Target::wanted(&template.release);
         let rendered =
             helm::template(program, template).await.map_err(|it| helm::shortened(&it))?;
+        Ok(self.locate(rendered, &target).await)
+    }
+
+    /// Gives objects the namespace and the marks with which Helm applies them.
+    async fn locate(
+        &self,
+        rendered: Vec<Value>,
+        Target { name, namespace, .. }: &Target,
+    ) -> Render {
         let mut render = Render::default();
         for mut it in rendered {
             let api_version = object::text(&it, "/apiVersion");
@@ -220,12 +273,16 @@ impl<'a> Renderer<'a> {
             if is_hook(&it) {
                 render.hooks.push(it);
             } else {
-                kogge_release::mark(&mut it, &name, &namespace);
+                kogge_release::mark(&mut it, name, namespace);
                 render.objects.insert(ObjectKey::of(&it), it);
             }
         }
-        Ok(render)
+        render
     }
+}
+
+fn kept_of(template: &Template) -> Option<KeptRelease> {
+    InstanceStage::kept_release(&template.release.metadata)
 }
 
 /// A commit that leaves the chart's archive as it is starts no Helm.

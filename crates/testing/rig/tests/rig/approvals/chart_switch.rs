@@ -179,3 +179,42 @@ fn no_undo_returns_to_a_release_without_the_overrides_of_its_templates() {
     undo.fails("lacks the overrides");
     assert_eq!(fleet.images(), ["web:eu", "web:eu"]);
 }
+
+#[test]
+fn previews_compare_the_objects_of_the_release_from_before_the_switch() {
+    let volume = "{{- if eq .Values.tag \"1\" }}
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: scratch},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+{{- end }}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: address}, data: {url: 'db://{{ .Values.user }}'}}
+---
+";
+    let more = "install: {disableWait: true}, upgrade: {disableWait: true},";
+    let chart = volume.to_owned() + PASSWORDS;
+    let Some(fleet) = Fleet::with_or_skip(Way::Templates, more, &chart) else { return };
+    fleet.set(&json!({"user": "s3cret"}));
+    fleet.host.cluster(1).shows("get configmap address -o yaml", "s3cret");
+    fleet.shows_release("True");
+    fleet.add_stages("");
+    fleet.set(&json!({"tag": "2", "user": "other"}));
+    fleet.shows_release(&format!("kogge {SWITCH}"));
+    fleet.hub.kogge(SWITCH).ok();
+    fleet.reports(WAITS);
+    let preview = |request: &str| {
+        let text = fleet.hub.kogge(format!("rollout {request} all --cluster-wide --dry-run")).ok();
+        // Helm's record may have values from Secrets in any object.
+        assert!(text.contains("change configmap/address") && !text.contains("s3cret"), "{text}");
+        assert!(!text.contains("secret/db") && !text.contains("deployment.apps/db"), "{text}");
+        text
+    };
+    let approval = preview("approve");
+    assert!(approval.contains("delete persistentvolumeclaim/scratch"), "{approval}");
+    assert!(
+        approval.contains("Data that") && approval.contains(r#""web:1" -> "web:2""#),
+        "{approval}"
+    );
+    let undo = preview("undo");
+    assert!(undo.contains("create persistentvolumeclaim/scratch"), "{undo}");
+    assert!(undo.contains(r#""web:2" -> "web:1""#), "{undo}");
+}

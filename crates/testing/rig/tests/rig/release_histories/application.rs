@@ -29,6 +29,8 @@ pub enum Way {
     Instances,
     /// Instances of a HelmRelease, whose migration is a hook. This needs the binary.
     Chart,
+    /// Like `Chart`, after a switch. Production still has the release of the templates, and its second volume.
+    SwitchedChart,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,14 +61,16 @@ pub struct Application {
 impl Application {
     /// Both clusters run the first version.
     pub fn start(way: Way) -> Self {
+        let switches = way == Way::SwitchedChart;
+        let way = if switches { Way::Chart } else { way };
         let host = Host::start(if way == Way::Chart { host::Way::Helm } else { host::Way::Rig });
-        let application = Self {
+        let mut application = Self {
             host,
             way,
             repository: Repository::with(&[("README", "the shop")]),
             version: 1,
             has_failing_migration: false,
-            has_volume: false,
+            has_volume: switches,
             has_owner: true,
             commits: 0,
             editions: 0,
@@ -78,13 +82,26 @@ impl Application {
             "shop",
             application.host.interval(),
         ));
-        if way != Way::Templates {
+        if way != Way::Templates && !switches {
             hub.apply(policy("app", "", ""));
         }
         hub.apply(kustomization("fleet", "shop", "fleet", ""));
         application.host.pass(super::CALM);
         application.apply_stages("approval: true");
+        if switches {
+            application.switch_with_held_release();
+        }
         application
+    }
+
+    fn switch_with_held_release(&mut self) {
+        let hub = self.host.hub();
+        let switch = "switch helmrelease/app -n kogge-system";
+        self.has_volume = false;
+        self.commit(Edit::Release);
+        hub.shows("get helmrelease app -n kogge-system", switch);
+        hub.kogge(switch).ok();
+        self.host.pass(super::CALM);
     }
 
     pub fn remove_approval(&self) {

@@ -179,11 +179,12 @@ fn start(way: Way) -> History {
 fn play(seed: u64, way: Way) -> Tally {
     let mut dice = Dice(seed);
     let mut history = start(way);
+    let restarts = matches!(way, Way::Templates | Way::Instances);
     while history.played.len() < STEPS && history.tally.broken.is_empty() {
         let step = iter::repeat_with(|| dice.pick(&ALL_STEPS)).find(|it| history.is_possible(*it));
         // Most seconds of a step pass in rest.
         let restart_after = dice.pick(&[None, None, None, Some(0), Some(2), Some(11)]);
-        history.take(step.unwrap(), restart_after.filter(|_| way != Way::Chart));
+        history.take(step.unwrap(), restart_after.filter(|_| restarts));
     }
     if let Some((promise, facts)) = history.tally.broken.first_key_value() {
         eprintln!("seed {seed}, {way:?}: {promise}: {facts}\nits steps: {:?}", history.played);
@@ -223,6 +224,13 @@ fn many_keep_the_promises() {
 fn charts_keep_the_promises() {
     if helm_or_skip().is_some() {
         check_seeds(seeds("0..1"), |_| Way::Chart);
+    }
+}
+
+#[test]
+fn switched_charts_keep_the_promises() {
+    if helm_or_skip().is_some() {
+        check_seeds(seeds("1..2"), |_| Way::SwitchedChart);
     }
 }
 

@@ -146,7 +146,7 @@ impl Walk<'_> {
         let mut sources = stages::source_keys(&instance);
         if HELM_RELEASE.matches(&key) && sources.is_empty() {
             // The status of a release that has yet to run does not name its HelmChart.
-            let release = super::releases::with_defaults(&instance).ok();
+            let release = super::release_input::with_defaults(&instance).ok();
             sources.extend(release.and_then(|it| kogge_flux_releases::source_of(&it)));
         }
         for source in sources {

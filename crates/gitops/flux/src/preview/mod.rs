@@ -3,10 +3,11 @@
 //! Both are rendered in the same way, without clusters and without secrets. So the author of a change
 //! cannot make a plan print a secret, and values that only a cluster has cause no difference.
 //!
-//! Reading order: `side` expands the instances of one version, `releases` renders charts with `kept`, and this
-//! file pairs the results, with `fates` for those that stay. `commits` lists the commits between two revisions of a rollout. `recovery`
-//! compares the hub's version with the clusters instead, with `removals` for the deletions.
-//! `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the instances that replace templates.
+//! Reading order: `side` expands the instances of one version, and `releases` renders charts, with `release_input` and
+//! `kept`. This file pairs the results, with `fates` for those that stay, and `release_warnings`. `commits` lists the
+//! commits between two revisions of a rollout. `recovery` compares the hub's version with the clusters instead, with
+//! `removals` for the deletions. `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the
+//! instances that replace templates.
 
 mod apply;
 pub mod commit_effect;
@@ -14,6 +15,7 @@ mod commits;
 mod fates;
 mod kept;
 mod recovery;
+mod release_input;
 mod release_warnings;
 mod releases;
 mod removals;

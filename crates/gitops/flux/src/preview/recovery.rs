@@ -30,7 +30,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Difference, Origin, Preview, TIME,
-    releases::with_defaults,
+    release_input::with_defaults,
     removals::Removals,
     side::{Owner, Side},
 };

@@ -22,7 +22,7 @@ use kogge_sync::marks::is_protected;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{Difference, Origin, Preview, releases::with_defaults, side::Side};
+use super::{Difference, Origin, Preview, release_input::with_defaults, side::Side};
 
 /// The deletions on one cluster.
 #[derive(Default)]

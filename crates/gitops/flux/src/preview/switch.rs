@@ -25,7 +25,8 @@ pub use kogge_flux_instances::switch::{Survey, selector, templates};
 
 use super::{
     Objects,
-    releases::{Rendered, Renderer, with_defaults},
+    release_input::with_defaults,
+    releases::{Rendered, Renderer},
     side::{Expanded, Side},
 };
 

@@ -59,6 +59,8 @@ fn commit(fleet: &Instances, title: &str, files: &[(String, String)]) -> String 
     let id = commit_all(&repository(fleet), title, &author(), Timestamp::UNIX_EPOCH).unwrap();
     let request = format!("reconcile.fluxcd.io/requestedAt={id}");
     fleet.hub.kubectl(format!("-n {HOME} annotate --overwrite gitrepository site {request}")).ok();
+    // A fetch gets only the newest commit, so the hub would not have the title of one that it has skipped.
+    fleet.hub.shows(format!("get gitrepository site -n {HOME}"), &id);
     id
 }
 

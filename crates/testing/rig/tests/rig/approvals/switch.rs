@@ -299,6 +299,8 @@ fn fields_that_others_have_added_to_a_template_stay() {
     for addition in additions {
         shop.hub.kubectl_with("apply --server-side --field-manager=rotator", addition).ok();
     }
+    // Each request may have become a revision of its own.
+    shop.rig.pass_seconds(2);
     reports(&shop, WAITS);
     ask(&shop.hub, ALL, Approve);
     reports(&shop, "is on all stages");

@@ -18,14 +18,9 @@ pub async fn free_claim(
     if !claim.is_claim() {
         return Ok(Vec::new());
     }
-    let holds = |pod: &&Value| {
-        let mut volumes = object::items(pod, "/spec/volumes").iter();
-        matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
-            && volumes.any(|it| it["persistentVolumeClaim"]["claimName"] == claim.name.as_str())
-    };
     let pods = Resource::pods();
     let mut deleted = Vec::new();
-    for pod in living(client, &pods, &claim.namespace).await?.iter().filter(holds) {
+    for pod in living(client, &pods, &claim.namespace).await?.iter().filter(|it| holds(it, claim)) {
         let hook = finished_job(client, pod).await?.unwrap_or_else(|| pod.clone());
         if object::annotation(&hook, HELM_HOOK).is_some() && is_own(&hook) {
             let uid = Some(object::uid(pod).to_owned());
@@ -38,6 +33,13 @@ pub async fn free_claim(
         }
     }
     Ok(deleted)
+}
+
+/// Whether a pod has finished, and names a PVC of its namespace.
+pub fn holds(pod: &Value, claim: &ObjectKey) -> bool {
+    let mut volumes = object::items(pod, "/spec/volumes").iter();
+    matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
+        && volumes.any(|it| it["persistentVolumeClaim"]["claimName"] == claim.name.as_str())
 }
 
 async fn finished_job(client: &Client, pod: &Value) -> Result<Option<Value>, Error> {

@@ -13,7 +13,7 @@ use kogge_model::{
 };
 use serde_json::Value;
 
-pub use self::finished_hooks::free_claim;
+pub use self::finished_hooks::{free_claim, holds};
 
 /// Whether the caller deletes a live object anyway.
 pub type Goes<'a> = &'a (dyn Fn(&Value) -> bool + Sync);

@@ -1,4 +1,4 @@
-//! Lets the PVC of an instance end although finished hooks name it. The agent does that for templates.
+//! Lets the PVC of a release end although finished hooks name it. The agent does that for Jobs that are templates.
 
 use kogge_api::{condition, placing::origin};
 use kogge_engine::events::Event;
@@ -11,7 +11,7 @@ use super::{Subject, chart::label_names};
 /// Call this for each object that the release deletes.
 pub(super) async fn free_claim(subject: &Subject, key: &ObjectKey) {
     let Subject { to, it: release, .. } = subject;
-    let Some(admitted) = to.cluster().and_then(|_| to.admit(Change::Removal).ok()) else { return };
+    let Ok(admitted) = to.admit(Change::Removal) else { return };
     let is_own = |hook: &Value| origin(hook) == Some(label_names(release));
     // After a failure the PVC only stays in `Terminating`, as it does with Helm.
     for pod in admitted.free_claim(key, &is_own).await.unwrap_or_default() {

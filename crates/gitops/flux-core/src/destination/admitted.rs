@@ -140,15 +140,6 @@ impl Admitted {
         self.client_for(key)
     }
 
-    /// See [`kogge_content::free_claim`].
-    pub async fn free_claim(
-        &self,
-        claim: &ObjectKey,
-        is_own: &(dyn Fn(&serde_json::Value) -> bool + Sync),
-    ) -> Result<Vec<ObjectKey>, kogge_client::Error> {
-        kogge_content::free_claim(self.client_to_remove(claim), claim, is_own).await
-    }
-
     /// Has the rights of the agent or of the kubeconfig.
     pub(super) fn own(&self) -> &Client {
         self.to.own.writing(&self.pass)

@@ -10,6 +10,7 @@
 mod abandoned;
 mod admitted;
 mod children;
+mod claims;
 pub mod cloud;
 mod content;
 pub mod credentials;

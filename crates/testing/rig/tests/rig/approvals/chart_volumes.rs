@@ -11,6 +11,14 @@ kind: PersistentVolumeClaim
 metadata: {name: data}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 {{- end }}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: seed, labels: {hook: pod}, annotations: {helm.sh/hook: post-install, kogge.dev/sim-duration: 1s}}
+spec:
+  restartPolicy: Never
+  containers: [{name: job, image: job}]
+  volumes: [{name: it, persistentVolumeClaim: {claimName: data}}]
 {{- range list "data" "other" }}
 ---
 apiVersion: batch/v1
@@ -31,7 +39,7 @@ fn volume_ends(way: Way, remove: impl Fn(&Fleet)) {
         return;
     };
     let hooks = || fleet.on_clusters("pods -l hook -o jsonpath={.items[*].metadata.labels.hook}");
-    assert_eq!(hooks(), ["data other", "data other"]);
+    assert_eq!(hooks(), ["data other pod", "data other pod"]);
     remove(&fleet);
     for at in [0, 1] {
         fleet.host.cluster(at).wait_gone("get pvc data");

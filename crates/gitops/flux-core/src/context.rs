@@ -119,6 +119,9 @@ pub trait Fleet: Send + Sync {
     /// The version of a parent that a cluster gets, if a staged rollout selects the parent.
     fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged>;
 
+    /// A placed object as the revision of a cluster's stage has it.
+    fn staged_template(&self, key: &ObjectKey, cluster: &str) -> Option<Value>;
+
     /// Whether a user's rollout has an object among its [`StagedObjects`].
     fn is_in_stages(&self, key: &ObjectKey) -> bool;
 

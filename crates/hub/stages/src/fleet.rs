@@ -129,6 +129,19 @@ impl Fleet for FluxFleet {
         })
     }
 
+    fn staged_template(&self, key: &ObjectKey, cluster: &str) -> Option<Value> {
+        let cache = &self.hub.cache;
+        let rollouts = &self.hub.rollouts;
+        let rollout =
+            rollouts.of(key, cache.value(key).as_ref()).filter(|it| !it.passes(cluster))?;
+        let clusters = self.policies.clusters();
+        let number = rollout.revision_on(clusters.iter().find(|it| it.name == cluster)?)?;
+        let version = rollout.revision(number)?.objects.get(key)?;
+        let is_placed = version.is_dependency
+            || cache.binding(key)?.spec.clusters.iter().any(|it| it.name == cluster);
+        is_placed.then(|| version.object())
+    }
+
     fn is_in_stages(&self, key: &ObjectKey) -> bool {
         let mut all = self.hub.rollouts.all().into_iter().filter(|it| !it.is_for_windows());
         all.any(|rollout| rollout.in_use().any(|it| it.objects.contains_key(key)))

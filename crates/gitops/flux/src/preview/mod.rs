@@ -117,13 +117,21 @@ pub fn chart_repositories(hub: &Context) -> Vec<(ObjectKey, ObjectKey)> {
 /// Takes the hub and its changed copy, each with its sources.
 pub async fn compare(hubs: [(Arc<Context>, Git); 2], versions: Versions) -> io::Result<Preview> {
     let scratch = tempfile::tempdir()?;
-    let sides = hubs.map(|(hub, git)| Side::new(hub, git, scratch.path()));
+    let sides =
+        hubs.map(|(hub, git)| Side { inputs: versions, ..Side::new(hub, git, scratch.path()) });
     let mut preview = Preview::default();
     let done = timeout_at(Instant::now() + TIME, Box::pin(preview.fill(&sides, versions))).await;
     Ok(Preview { is_cut_short: done.is_err(), ..preview })
 }
 
 impl Preview {
+    /// Drops all findings about the roots that fail the test.
+    pub fn retain(&mut self, is_wanted: impl Fn(&ObjectKey) -> bool) {
+        self.differences.retain(|it| is_wanted(&it.origin.root));
+        self.hooks.retain(|(origin, _)| is_wanted(&origin.root));
+        self.obstacles.retain(|(origin, _)| is_wanted(&origin.root));
+    }
+
     async fn fill(&mut self, sides: &[Side; 2], versions: Versions) {
         let mut renderer = Renderer::new(sides, versions);
         self.add_releases(sides, &mut renderer).await;
@@ -134,7 +142,15 @@ impl Preview {
         for cluster in &clusters {
             let present = before.remove(cluster).unwrap_or_default();
             let mut planned = after.remove(cluster).unwrap_or_default();
-            if versions == Versions::Staged && manifests(&present).eq(manifests(&planned)) {
+            let has_same_inputs = |root: &Value| {
+                let [old, new] =
+                    sides.each_ref().map(|it| it.input_hashes(root, &Expanded::default()));
+                old == new
+            };
+            if versions == Versions::Staged
+                && manifests(&present).eq(manifests(&planned))
+                && manifests(&planned).all(has_same_inputs)
+            {
                 continue;
             }
             let is_given_up_now = |key: &ObjectKey, owner: &mut Owner| {
@@ -196,6 +212,8 @@ impl Preview {
                 reinstalled.insert(origin.owner.clone());
                 self.obstacles.push((origin.clone(), warning));
             }
+            let hidden = hidden_values(versions[1], sides, &nothing);
+            self.obstacles.extend(hidden.map(|it| (origin.clone(), it)));
             match renderer.render(versions, &nothing, "").await {
                 Ok(rendered) => {
                     self.add_hooks_for_fleet(sides, &origin, &last, &rendered);
@@ -290,6 +308,8 @@ impl Preview {
         let mut unknown = BTreeSet::new();
         for (key, origin) in &owners {
             let [old, new] = both.each_ref().map(|it| it.owners.get(key));
+            let hidden = hidden_values(new.map(|it| &it.manifest), renderer.sides, &both);
+            self.obstacles.extend(hidden.map(|it| (origin.clone(), it)));
             // The failed version of a writer has no children.
             let is_orphan = |side: &Expanded| old.or(new).is_some_and(|it| side.lacks_writer(it));
             let failures = [old, new].map(|it| it.and_then(|owner| owner.failure.clone()));
@@ -299,11 +319,7 @@ impl Preview {
                 self.obstacles.extend(found.map(|it| (origin.clone(), it)));
             } else if HELM_RELEASE.matches(key) {
                 let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
-                let warnings = [
-                    reinstall(versions),
-                    kept_release(versions),
-                    hidden_values(versions[1], &both),
-                ];
+                let warnings = [reinstall(versions), kept_release(versions)];
                 self.obstacles
                     .extend(warnings.into_iter().flatten().map(|it| (origin.clone(), it)));
                 let rendered = match reinstall(versions) {

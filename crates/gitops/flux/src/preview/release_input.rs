@@ -11,7 +11,10 @@ use kogge_flux_core::{
 };
 use kogge_flux_releases::{helm_chart, source_of};
 use kogge_flux_sources::source;
-use kogge_model::{ObjectKey, object, secrets::holds_secrets};
+use kogge_model::{
+    ObjectKey, object,
+    secrets::{holds_secrets, is_secret},
+};
 use kogge_release::{helm::Template, values};
 use kogge_sync::canonical;
 use serde::Deserialize as _;
@@ -36,6 +39,8 @@ pub(super) struct Input {
     pub source_object: Value,
     /// No value from a Secret or from a cluster is missing.
     pub is_whole: bool,
+    /// Changes with each Secret in `valuesFrom`, whose values the template lacks.
+    pub secrets: Vec<String>,
     pub hash: String,
 }
 
@@ -93,6 +98,8 @@ pub(super) fn input(
         from.optional = from.optional || is_missing;
     }
     let values = values::compose(&release, |it| readable(&it.kind, &it.name))?.values;
+    let hashes = side.input_hashes(manifest, expanded).into_iter();
+    let secrets: Vec<_> = hashes.filter(|(key, _)| is_secret(key)).map(|(_, it)| it).collect();
     let source_object = find(&source).unwrap_or_default();
     if release.spec.chart.is_some() {
         cloud::check_chooser(hub, &source_object, manifest)?;
@@ -108,14 +115,14 @@ pub(super) fn input(
     let hash = json!([
         [object::namespace(manifest), kogge_api::flux::Instance::plain_name(&release.metadata)],
         RENDERED.map(|it| &manifest["spec"][it]),
-        [wanted, json!(values), source_object["spec"].clone()],
+        [wanted, json!(values), json!(secrets), source_object["spec"].clone()],
         (digest, &version, &apis),
         InstanceStage::kept_release(&release.metadata),
     ]);
     let hash = canonical::hash(&canonical::bytes(&hash));
     let template = Template { release, chart: Vec::new(), values, version, apis };
     let pinned = pinned.map(|it| (named, it));
-    Ok(Input { template, chart, pinned, source, source_object, is_whole, hash })
+    Ok(Input { template, chart, pinned, source, source_object, is_whole, secrets, hash })
 }
 
 /// The version of Kubernetes and the APIs that a cluster has reported.

@@ -1,23 +1,26 @@
-//! The warnings about a change of a HelmRelease that its renders do not show.
+//! The warnings about a change of an owner that its renders do not show.
 
 use kogge_api::flux::{HelmRelease, InstanceStage};
 use kogge_flux_kustomizations::Obstacle;
-use kogge_model::ObjectKey;
+use kogge_model::secrets::is_secret;
 use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::side::Expanded;
+use super::side::{Expanded, Side};
 
-/// The warning for a release whose values come from a Secret that changes. No render reads a Secret.
-pub(super) fn hidden_values(release: Option<&Value>, both: &[Expanded; 2]) -> Option<Obstacle> {
-    let HelmRelease { metadata, spec, .. } = HelmRelease::deserialize(release?).ok()?;
-    let secrets = spec.values_from.iter().filter(|it| it.kind == "Secret");
-    let mut keys = secrets.map(|it| ObjectKey::new("", "Secret", &metadata.namespace, &it.name));
-    let changed =
-        keys.find(|it| both[0].get(it).is_some() && both[0].get(it) != both[1].get(it))?;
+/// The warning for a Kustomization or a release whose values come from a Secret that changes. No render reads a Secret.
+pub(super) fn hidden_values(
+    owner: Option<&Value>,
+    sides: &[Side; 2],
+    both: &[Expanded; 2],
+) -> Option<Obstacle> {
+    let owner = owner?;
+    let [old, new] = [0, 1].map(|at| sides[at].input_hashes(owner, &both[at]));
+    let (changed, _) =
+        old.iter().find(|(key, hash)| is_secret(key) && new.get(key) != Some(hash))?;
     Some(Obstacle::Waits(format!(
-        "not fully planned: its values from Secret {} change",
+        "not fully planned: its values from Secret {} change, so any of its objects may change or be deleted",
         changed.name
     )))
 }
@@ -37,7 +40,7 @@ pub(super) fn kept_release(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
         _ => return None,
     };
     Some(Obstacle::Waits(format!(
-        "{step}; its text from Helm's record is hidden, and a field that comes from a Secret may show as a change"
+        "{step}; the values in Helm's record are hidden, and a field that comes from a Secret may show as a change"
     )))
 }
 

@@ -42,7 +42,7 @@ struct Render {
 }
 
 pub(super) struct Renderer<'a> {
-    sides: &'a [Side; 2],
+    pub sides: &'a [Side; 2],
     pub versions: Versions,
     program: Option<Program>,
     known: BTreeMap<[Option<String>; 2], Result<Rendered, Obstacle>>,
@@ -116,6 +116,8 @@ impl<'a> Renderer<'a> {
     ) -> Result<Rendered, Obstacle> {
         let mut planned = Render::default();
         let mut planned_input = None;
+        let has_other_secrets =
+            old.as_ref().zip(new.as_ref()).is_some_and(|(old, new)| old.secrets != new.secrets);
         if let Some(mut new) = new {
             let stored = || self.sides[0].hub.cache.value(&new.source);
             let known = before.get(&new.source).cloned().or_else(stored).unwrap_or_default();
@@ -148,7 +150,7 @@ impl<'a> Renderer<'a> {
         old.template.chart = archive(&self.sides[0], &old, false).await.map_err(present)?;
         let first = self.template(old.template.clone()).await.map_err(present)?;
         let hooks = match planned_input {
-            Some(new) if is_upgrade(&old.template, &new) => planned.hooks,
+            Some(new) if has_other_secrets || is_upgrade(&old.template, &new) => planned.hooks,
             Some(_) => Vec::new(),
             None => first.hooks,
         };

@@ -10,6 +10,7 @@ use kogge_api::{
 use kogge_flux_core::{
     artifacts::git::Git,
     context::{Shared, Versions},
+    destination::sharing,
     parents::is_parent,
     stages,
 };
@@ -17,8 +18,9 @@ use kogge_flux_instances::Parents;
 use kogge_flux_kustomizations::{KustomizationController, Obstacle};
 use kogge_flux_sources::{charts::Charts, source};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
+use kogge_sync::canonical;
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Objects, Origin};
 
@@ -31,6 +33,8 @@ pub(super) struct Side {
     /// Reads the archives that the hub has stored.
     pub stored_charts: Charts,
     pub kustomizations: KustomizationController,
+    /// Decides which version of a placed ConfigMap or Secret an instance reads.
+    pub inputs: Versions,
 }
 
 /// An instance of a Kustomization or of a HelmRelease.
@@ -73,7 +77,7 @@ impl Side {
         let charts = Charts::new(hub.clone(), git.clone(), scratch.to_owned());
         let kustomizations = KustomizationController::new(hub.clone(), git.clone());
         let stored_charts = Charts::new(hub.clone(), git.clone(), git.charts.clone());
-        Self { hub, git, charts, stored_charts, kustomizations }
+        Self { hub, git, charts, stored_charts, kustomizations, inputs: Versions::Newest }
     }
 
     /// Also returns the parents whose instances wait.
@@ -183,11 +187,22 @@ impl Side {
         let writers = all.owners.get(&ObjectKey::of(reader)).map(|it| &it.writers);
         let root = writers.and_then(|it| all.get(it.first()?));
         let on_hub = || {
-            let copy =
-                kogge_flux_core::destination::sharing::from_hub(&self.hub, reader, root, key);
-            Some(copy.ok()??.value())
+            let copy = sharing::from_hub(&self.hub, reader, root, key).ok()??;
+            let instance = Instance::of(reader).filter(|_| self.inputs == Versions::Staged);
+            let staged = instance.and_then(|it| self.hub.fleet.staged_template(key, it.cluster));
+            Some(staged.unwrap_or_else(|| copy.value()))
         };
         all.get(key).cloned().or_else(on_hub)
+    }
+
+    /// A hash of the content of each object with a reader's values or variables. A plan must not print it.
+    pub fn input_hashes(&self, reader: &Value, all: &Expanded) -> BTreeMap<ObjectKey, String> {
+        let with_hash = |key: ObjectKey| {
+            let found = self.input(reader, &key, all)?;
+            let content = json!([found["data"], found["stringData"]]);
+            Some((key, canonical::hash(&canonical::bytes(&content))))
+        };
+        sharing::values_of(reader).into_iter().filter_map(with_hash).collect()
     }
 }
 

@@ -32,7 +32,7 @@ pub(super) async fn render(
         kinds::is_flux(&key.group)
             || key.group == policies::GROUP
             || is_cluster(key)
-            || key.kind == "ConfigMap"
+            || ["ConfigMap", "Secret"].contains(&key.kind.as_str())
     };
     if versions == Versions::Newest && !sandbox.originals.keys().any(is_input) {
         return Ok(Preview::default());

@@ -21,6 +21,7 @@ use kogge_flux_sources::{
 };
 
 pub use self::{generator::GeneratorController, notification::Webhooks};
+pub use kogge_flux_core::destination::sharing::values_of;
 pub use kogge_flux_core::{
     artifacts::git::Git,
     context::{

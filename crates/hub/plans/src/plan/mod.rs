@@ -112,7 +112,12 @@ async fn run(
     let mut sync = GitSync::new(&reader, git.clone());
     let mut plan = Plan::default();
     let is_approval = matches!(request, Request::Approval(_));
-    let steps_rollout = matches!(&request, Request::Approval(it) if it.objects.iter().any(|key| is_rollout(&key.group, &key.kind)));
+    let mut rollouts = match &request {
+        Request::Approval(it) => it.objects.clone(),
+        _ => Vec::new(),
+    };
+    rollouts.retain(|key| is_rollout(&key.group, &key.kind));
+    let steps_rollout = !rollouts.is_empty();
     let is_undo = matches!(&request, Request::Approval(it) if it.annotation == RolloutRequest::Undo.annotation());
     match request {
         Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
@@ -152,7 +157,7 @@ async fn run(
     let rendered = render::render(&mut sandbox).await?;
     let waiting = match versions {
         Versions::Newest => Box::pin(Waiting::of(live, &sandbox.scope)).await?,
-        Versions::Staged => Waiting::default(),
+        Versions::Staged => Waiting::beside(live, &rollouts),
     };
     compare::describe(&reader, &sandbox, &rendered, &waiting, &mut plan);
     remarks::add_unplaced(&reader, &sandbox, &mut plan);
@@ -160,7 +165,10 @@ async fn run(
         // These changes are the approval itself, and the taints that follow from it.
         plan.hub.retain(|it| it.action != Action::Change);
         if steps_rollout {
-            preview.differences.splice(..0, stages::describe(&reader, &live_git, &mut plan));
+            preview
+                .differences
+                .splice(..0, stages::describe(&reader, &live_git, &waiting, &mut plan));
+            preview.retain(|root| !waiting.is_foreign(root));
         }
     } else {
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);

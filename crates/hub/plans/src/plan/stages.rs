@@ -16,16 +16,22 @@ use kogge_state::policies;
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
-use super::reader::Reader;
+use super::{reader::Reader, waiting::Waiting};
 
 /// The characters of a commit's title or author.
 const LONGEST_TEXT: usize = 200;
 
 /// Adds the commits to the plan, and returns the other changes of the parents.
-pub(super) fn describe(reader: &Reader, git: &Git, plan: &mut Plan) -> Vec<Difference> {
+pub(super) fn describe(
+    reader: &Reader,
+    git: &Git,
+    waiting: &Waiting,
+    plan: &mut Plan,
+) -> Vec<Difference> {
     let live = &reader.live;
     let mut differences = Vec::new();
-    let keys = live.hub.cache.keys(|(group, kind)| policies::is_parent_kind(group, kind));
+    let mut keys = live.hub.cache.keys(|(group, kind)| policies::is_parent_kind(group, kind));
+    keys.retain(|it| !waiting.is_foreign(it));
     for parent in keys.iter().filter_map(|it| live.hub.cache.value(it)).filter(stages::may_run) {
         let key = ObjectKey::of(&parent);
         let Some(policy) = live.policies.select_for_instances(&parent) else { continue };

@@ -1,9 +1,15 @@
-//! The releases that wait for a stage or for a window. A plan shows the final state of each cluster, and
-//! must not show these as effects of its own change.
+//! The releases of others, which a plan must not show as effects of its own change.
+//!
+//! A plan of a change shows the final state of each cluster, in which all waiting releases have arrived. The preview of
+//! a request to a rollout compares the hub with an earlier copy, and other rollouts move on meanwhile.
 
+use std::collections::BTreeSet;
+
+use kogge_flux::values_of;
 use kogge_model::ObjectKey;
 use kogge_state::{
     HubState,
+    policies::is_parent_kind,
     works::snapshot::{ClusterSnapshot, Snapshot},
 };
 
@@ -15,11 +21,35 @@ use crate::sandbox::{
     scope::Scope,
 };
 
-/// The final works of the clusters without the planned change. `None` if nothing waits.
 #[derive(Default)]
-pub(super) struct Waiting(Option<Snapshot>);
+pub(super) struct Waiting {
+    /// The final works of the clusters without the planned change. `None` if nothing waits.
+    unchanged: Option<Snapshot>,
+    /// The templates and parents that only other rollouts decide on.
+    foreign: BTreeSet<ObjectKey>,
+}
 
 impl Waiting {
+    /// For a request to these rollouts.
+    pub fn beside(live: &HubState, asked: &[ObjectKey]) -> Self {
+        let hub = &live.hub;
+        let rollouts = hub.rollouts.all();
+        let (own, others): (Vec<_>, Vec<_>) =
+            rollouts.iter().partition(|it| asked.contains(&it.key));
+        let own: BTreeSet<&ObjectKey> = own.iter().flat_map(|it| it.objects()).collect();
+        let reads_own = |key: &ObjectKey| {
+            let parent = hub.cache.get(key).filter(|_| is_parent_kind(&key.group, &key.kind));
+            parent.is_some_and(|it| values_of(&it.value()).iter().any(|input| own.contains(input)))
+        };
+        let others = others.iter().filter(|it| !it.is_for_windows()).flat_map(|it| it.objects());
+        let foreign = others.filter(|it| !own.contains(it) && !reads_own(it)).cloned().collect();
+        Self { unchanged: None, foreign }
+    }
+
+    pub fn is_foreign(&self, key: &ObjectKey) -> bool {
+        self.foreign.contains(key)
+    }
+
     pub async fn of(live: &HubState, scope: &Scope) -> Result<Self, PlanError> {
         let rollouts = live.hub.rollouts.all();
         let waits = |key: &ObjectKey| {
@@ -29,14 +59,14 @@ impl Waiting {
         let templates = kogge_state::templates::all(&live.hub.cache);
         let deleted = rollouts.iter().flat_map(|it| it.objects());
         if !templates.iter().chain(deleted).any(|it| scope.has(it) && waits(it)) {
-            return Ok(Self(None));
+            return Ok(Self::default());
         }
         let mut unchanged = Sandbox::copy(live).await?;
         unchanged.scope = scope.clone();
         let mut placer = Placer::new(&unchanged);
         placer.add(unchanged.take_staged_deletions());
         placer.settle(&mut unchanged).await?;
-        Ok(Self(Some(render(&mut unchanged).await?.after)))
+        Ok(Self { unchanged: Some(render(&mut unchanged).await?.after), ..Self::default() })
     }
 
     /// Whether a cluster ends with the same version of an object, with and without the planned change.
@@ -46,6 +76,10 @@ impl Waiting {
         };
         let after = version(planned.after.get(cluster));
         let is_suspended = after.as_ref().is_some_and(|(_, is_suspended)| *is_suspended);
-        self.0.as_ref().is_some_and(|it| !is_suspended && version(it.get(cluster)) == after)
+        self.is_foreign(key)
+            || self
+                .unchanged
+                .as_ref()
+                .is_some_and(|it| !is_suspended && version(it.get(cluster)) == after)
     }
 }

@@ -38,6 +38,7 @@ pub use kogge_flux_instances::{
 pub use kogge_flux_kustomizations::{
     GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
 };
+pub use kogge_flux_removal::is_back_in_git;
 pub use kogge_flux_sources::source::{
     API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, StandbyController,
     Unsupported,

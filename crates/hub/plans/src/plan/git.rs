@@ -6,15 +6,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT};
+use kogge_api::kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, HELM_RELEASE};
 use kogge_engine::cache::Changed;
 use kogge_flux::{
     GeneratorController, Git, KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
-    SOURCE_API_VERSION, SourceController, is_other_branch, preview,
+    SOURCE_API_VERSION, SourceController, is_back_in_git, is_other_branch, preview,
 };
 use kogge_model::{ObjectKey, object};
+use kogge_owners::{
+    lineage::{has_instances, kustomization_of},
+    owner::{Owner, is_owner},
+};
 use kogge_plan::{Plan, Remark, Revision};
 use kogge_stages::fleet::flux_context;
+use kogge_state::context::Context;
+use serde_json::json;
 
 use super::{PlanError, reader::Reader};
 use crate::sandbox::Sandbox;
@@ -225,8 +231,10 @@ impl<'a> GitSync<'a> {
         if sandbox.log[self.seen..].iter().any(deletes) {
             sandbox.run(Box::pin(hub.server.finish_deletions())).await;
         }
+        end_returned_releases(hub, sandbox, self.seen).await;
         let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
         for change in changes {
+            self.queue.extend(writer_of_returned(change));
             if change.key.group == KUSTOMIZATION_GROUP && change.changes_more_than_status() {
                 self.queue.insert(change.key.clone());
             } else if change.key.is_definition() {
@@ -246,4 +254,28 @@ impl<'a> GitSync<'a> {
         }
         !changes.is_empty()
     }
+}
+
+/// Ends each leaving parent of the kind HelmRelease that a revert has brought back, so that its Kustomization creates
+/// the next one. The copy runs no controller of releases. `since` is a position in the sandbox's log.
+async fn end_returned_releases(hub: &Context, sandbox: &mut Sandbox, since: usize) {
+    let changed = sandbox.log[since..].iter().filter(|it| HELM_RELEASE.matches(&it.key));
+    let mut returned: Vec<Owner> =
+        changed.filter_map(|it| Owner::find(&hub.cache, &it.key)).collect();
+    returned.retain(|it| it.is_deleting() && has_instances(&it.stored) && is_back_in_git(it));
+    let resource = HELM_RELEASE.resource();
+    let patch = json!({"metadata": {"finalizers": null}});
+    for Owner { key, .. } in returned {
+        // After a failure its Kustomization reports that it waits.
+        let _ =
+            sandbox.run(hub.client.merge(&resource, &key.namespace, &key.name, None, &patch)).await;
+    }
+}
+
+/// The Kustomization that has to create an owner again, now that its deletion has ended.
+fn writer_of_returned(change: &Changed) -> Option<ObjectKey> {
+    let ended =
+        change.previous.as_ref().filter(|_| change.object.is_none() && is_owner(&change.key))?;
+    let ended = Owner::of(ended.value());
+    kustomization_of(&ended.stored).filter(|_| is_back_in_git(&ended))
 }

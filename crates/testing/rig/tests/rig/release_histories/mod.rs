@@ -234,6 +234,26 @@ fn switched_charts_keep_the_promises() {
     }
 }
 
+fn lose_and_revert(way: Way) {
+    let mut history = start(way);
+    for _ in 0..2 {
+        history.take(Step::Commit(Edit::RemoveOrRevertOwner), None);
+    }
+    assert_eq!(history.tally.broken, BTreeMap::new());
+}
+
+#[test]
+fn revert_of_a_lost_kustomization_is_in_its_plan() {
+    lose_and_revert(Way::Instances);
+}
+
+#[test]
+fn revert_of_a_lost_helm_release_is_in_its_plan() {
+    if helm_or_skip().is_some() {
+        lose_and_revert(Way::Chart);
+    }
+}
+
 /// The checks do not know that production needs no approval, and that a freeze delays the canary.
 #[test]
 fn checks_can_fail() {

@@ -23,7 +23,7 @@ pub struct Error {
 /// Reads the documents of `text`, in order.
 pub fn read(text: &str, version: Version) -> Result<Vec<Node>, Error> {
     let mut reader = Reader {
-        events: Parser::new_from_str(text),
+        events: parser(text),
         version,
         line: 1,
         comments: Vec::new(),
@@ -47,10 +47,18 @@ pub fn ends_in_block(text: &str) -> bool {
     if last_line.is_empty() {
         return false;
     }
-    let events = Parser::new_from_str(text).map_while(Result::ok).map(|(event, _)| event);
+    let events = parser(text).map_while(Result::ok).map(|(event, _)| event);
     let last = events.filter(|it| matches!(it, Event::Scalar(..) | Event::Comment(..))).last();
     matches!(last, Some(Event::Scalar(value, ScalarStyle::Literal | ScalarStyle::Folded, ..))
         if value.trim_end().ends_with(last_line))
+}
+
+/// By default the parser refuses a comment of a hundred lines.
+pub(crate) fn parser(text: &str) -> impl Iterator<Item = ParseResult<'_>> {
+    Parser::new_from_str_with_options(
+        text,
+        granit_parser::options! { max_buffered_comment_events: usize::MAX },
+    )
 }
 
 struct Reader<I> {

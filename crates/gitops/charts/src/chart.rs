@@ -139,7 +139,7 @@ fn document(files: &Files, path: &str) -> Result<Option<Value>> {
 /// Reads a YAML file as Helm does. The error is a reason.
 pub(crate) fn mapping(content: &[u8]) -> std::result::Result<Map<String, Value>, String> {
     let text = yaml::decode_text(content).map_err(|it| it.to_string())?;
-    let documents = yaml::documents(&text, Reading::Kubectl).map_err(|it| it.to_string())?;
+    let documents = yaml::documents(&text, Reading::Helm).map_err(|it| it.to_string())?;
     match documents.into_iter().next().map(|it| it.value) {
         None | Some(Value::Null) => Ok(Map::new()),
         Some(Value::Object(fields)) => Ok(fields),

@@ -50,7 +50,8 @@ pub(crate) fn condense(index: impl BufRead, to: &mut impl Write) -> io::Result<R
     let pending = Cell::new(0);
     let pieces = characters(index).map_while(|read| read.map_err(|it| failure = Some(it)).ok());
     let pieces = pieces.take_while(|it| pending.replace(pending.get() + it.len()) <= MAX_VALUE);
-    for event in Parser::new_from_iter(pieces.flatten()) {
+    let options = serde_saphyr::granit_parser::options! { emit_comments: false };
+    for event in Parser::new_from_iter_with_options(pieces.flatten(), options) {
         if pending.replace(0) > MAX_VALUE {
             return Ok(Err(format!("one of its values has more than {} MiB", MAX_VALUE >> 20)));
         }

@@ -141,7 +141,7 @@ fn definitions(files: &Files) -> Result<Vec<Value>, String> {
     let mut found = Vec::new();
     for (path, content) in files {
         if path.starts_with("crds/") && ["yaml", "yml", "json"].contains(&&*extension(path)) {
-            let objects = yaml::objects(&String::from_utf8_lossy(content), Reading::Kubectl);
+            let objects = yaml::objects(&String::from_utf8_lossy(content), Reading::Helm);
             let objects = objects.map_err(|error| format!("{path}: {error}"))?;
             found.extend(objects.into_iter().map(|it| it.value));
         }

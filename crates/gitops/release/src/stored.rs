@@ -138,7 +138,7 @@ fn tests(release: &Value) -> BTreeMap<String, TestHook> {
 
 fn hooks(release: &Value) -> Vec<Value> {
     let read = |hook: &Value| {
-        Some(yaml::objects(text(hook, "/manifest"), Reading::Kubectl).ok()?.pop()?.value)
+        Some(yaml::objects(text(hook, "/manifest"), Reading::Helm).ok()?.pop()?.value)
     };
     let all = items(release, "/hooks").iter();
     all.filter(|it| ["Job", "Pod"].contains(&text(it, "/kind"))).filter_map(read).collect()
@@ -172,7 +172,7 @@ impl Stored {
     /// The objects of the revision without its hooks, with the metadata that Helm adds when it
     /// applies them. Their namespaces are as the chart wrote them, and may be missing.
     pub fn objects(&self) -> Vec<Value> {
-        let documents = yaml::objects(&self.manifest, Reading::Kubectl).unwrap_or_default();
+        let documents = yaml::objects(&self.manifest, Reading::Helm).unwrap_or_default();
         let mut objects: Vec<Value> = documents.into_iter().map(|it| it.value).collect();
         for it in &mut objects {
             mark(it, &self.name, &self.namespace);

@@ -35,6 +35,17 @@ pub enum Reading {
     Kustomize,
     /// Like `Kubectl`, but the last of equal keys wins, as when kubectl reads its own settings.
     Kubeconfig,
+    /// Like `Kubectl`, but the last of equal keys wins, as when Helm reads values and the files of a chart.
+    Helm,
+    /// Like `Kustomize`, but the last of equal keys wins. It is for the output of a chart, which Flux passes
+    /// through kustomize.
+    ChartOutput,
+}
+
+impl Reading {
+    fn lets_last_key_win(self) -> bool {
+        !matches!(self, Self::Kubectl | Self::Kustomize)
+    }
 }
 
 /// A document of a YAML stream.
@@ -62,7 +73,7 @@ pub struct Error {
 /// Duplicate keys, numbers that JSON cannot represent, aliases that expand beyond a limit, and
 /// values that need too much [`Memory`] are errors.
 pub fn documents(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
-    if reading == Reading::Kubeconfig {
+    if reading.lets_last_key_win() {
         read::<true>(text, reading)
     } else {
         read::<false>(text, reading)
@@ -116,9 +127,10 @@ fn json<const LAST_WINS: bool>(text: &str) -> Option<Vec<Document>> {
 /// bombs.
 fn options(text: &str, reading: Reading) -> Options {
     let size = text.len().max(64 * 1024);
-    let duplicates = match reading {
-        Reading::Kubeconfig => DuplicateKeyPolicy::LastWins,
-        Reading::Kubectl | Reading::Kustomize => DuplicateKeyPolicy::Error,
+    let duplicates = if reading.lets_last_key_win() {
+        DuplicateKeyPolicy::LastWins
+    } else {
+        DuplicateKeyPolicy::Error
     };
     serde_saphyr::options! {
         budget: serde_saphyr::budget! {
@@ -126,11 +138,14 @@ fn options(text: &str, reading: Reading) -> Options {
             max_nodes: size.saturating_mul(2).max(250_000),
             max_documents: size,
             max_depth: 128,
+            enforce_alias_anchor_ratio: false,
         },
         alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 250_000 },
         duplicate_keys: duplicates,
         legacy_octal_numbers: true,
-        strict_booleans: reading == Reading::Kustomize,
+        // The parser refuses a long comment that it has to keep.
+        emit_comments: false,
+        strict_booleans: matches!(reading, Reading::Kustomize | Reading::ChartOutput),
         with_snippet: false,
     }
 }

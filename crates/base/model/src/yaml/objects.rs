@@ -62,7 +62,9 @@ fn flatten(
 }
 
 fn check_name(value: &Value, kind: &str, reading: Reading) -> Result<(), String> {
-    if reading == Reading::Kubectl && value.pointer("/metadata/generateName").is_some() {
+    if matches!(reading, Reading::Kubectl | Reading::Helm)
+        && value.pointer("/metadata/generateName").is_some()
+    {
         return Ok(());
     }
     required(value, "/metadata/name", "metadata.name")

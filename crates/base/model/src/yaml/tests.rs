@@ -32,6 +32,21 @@ fn refused(text: &str) -> String {
 }
 
 #[test]
+fn long_comments_and_much_used_anchors_are_read() {
+    let notes = "  # note\n".repeat(5_000);
+    both(&format!("data:\n{notes}  b: x\n"), &json!({"data": {"b": "x"}}));
+    both(&format!("list:\n-\n{notes}  b: x\n"), &json!({"list": [{"b": "x"}]}));
+    both(&format!("- &a x\n{}", "- *a\n".repeat(300)), &json!(vec!["x"; 301]));
+}
+
+#[test]
+fn last_of_equal_keys_wins_for_helm() {
+    let text = "a: {b: 1}\nc: 1\na: {d: yes}\n";
+    assert_eq!(read(text, Reading::Helm), [json!({"a": {"d": true}, "c": 1})]);
+    assert_eq!(read(text, Reading::ChartOutput), [json!({"a": {"d": "yes"}, "c": 1})]);
+}
+
+#[test]
 fn yes_and_on_are_booleans_for_kubectl_and_strings_for_kustomize() {
     for (text, value) in [
         ("yes", true),

@@ -85,7 +85,7 @@ fn data(object: &Value, key: &str) -> Option<String> {
 
 /// Reads a file of values.
 pub(crate) fn file(text: &str) -> Result<Value, String> {
-    let documents = yaml::documents(text, Reading::Kubectl);
+    let documents = yaml::documents(text, Reading::Helm);
     // The parser's reason may quote the text.
     let documents = documents.map_err(|it| format!("line {} is not valid YAML", it.line))?;
     match documents.into_iter().next().map(|it| it.value) {
@@ -194,7 +194,7 @@ mod tests {
             assert_eq!(composed(&json!({}), &references), Err(want));
         };
         check(Value::Null, "the object does not exist");
-        check("hunter2: 1\nhunter2: 2".into(), "line 2 is not valid YAML");
+        check("hunter2: 1\nhunter2: *hunter2".into(), "line 2 is not valid YAML");
         check("hunter2".into(), "the data is no map of values; set targetPath for one value");
     }
 

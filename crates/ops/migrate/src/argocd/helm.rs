@@ -163,7 +163,7 @@ fn locate<'a>(
 
 /// The error has no part of the text, since values may be secret.
 fn parse(text: &str) -> Result<Value, String> {
-    let documents = yaml::documents(text, Reading::Kubectl);
+    let documents = yaml::documents(text, Reading::Helm);
     let mut values = json!({});
     for it in documents.map_err(|error| format!("line {} is not valid YAML", error.line))? {
         if !it.value.is_object() {

@@ -64,7 +64,7 @@ fn uses(apis: &Apis, secret: &Object) -> Option<Vec<ApiUse>> {
     // Helm omits the field if the chart renders nothing.
     let manifest = text(release.as_object()?.get("manifest").unwrap_or(&Value::Null));
     let key = secret.key();
-    let objects = yaml::objects(manifest, Reading::Kubectl).ok()?;
+    let objects = yaml::objects(manifest, Reading::Helm).ok()?;
     let found = objects.into_iter().filter_map(|it| in_release(apis, &key, &it.value.into()));
     Some(found.collect())
 }

@@ -25,6 +25,8 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, Failure> {
     let duplicates = RefCell::default();
     let options = serde_saphyr::options! {
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
+        // The parser refuses a long comment that it has to keep.
+        emit_comments: false,
         legacy_octal_numbers: true,
         with_snippet: false,
     };

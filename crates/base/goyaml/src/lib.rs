@@ -4,8 +4,9 @@
 //! of a value. SOPS writes a decrypted file again, and kustomize puts a hash of it into the name of
 //! a Secret. All other YAML is read by `kogge_model::yaml`.
 //!
-//! Reading order: [`Node`], `plain` (the meaning of unquoted text), `read`, `write` with `quoting`.
+//! Reading order: [`Node`], `plain` (the meaning of unquoted text), `read`, `write` with `quoting`, `folded`.
 
+mod folded;
 mod node;
 mod plain;
 mod quoting;
@@ -14,6 +15,7 @@ mod read;
 mod tests;
 mod write;
 
+pub use folded::repair_folded;
 pub use node::{Comment, Item, Node};
 pub use read::{Error, ends_in_block, read};
 pub use write::write;

@@ -9,6 +9,33 @@ fn value(text: &str) -> Option<Value> {
 }
 
 #[test]
+fn long_comment_after_a_key_is_read() {
+    let text = format!("a:\n{}  b: |\n    c", "  # note\n".repeat(500));
+    assert!(value(&text).is_some() && ends_in_block(&text));
+}
+
+/// The texts are those that Helm 4.1 has written for these values.
+#[test]
+fn folded_blocks_get_their_values_back() {
+    for (written, given) in [
+        (
+            "a: > # note\n  curl \\\n\n    --fail\n  next\n\n  last\n\n",
+            "curl \\\n  --fail\nnext\nlast\n",
+        ),
+        ("a: &x >+\n  keep\n\n\n", "keep\n\n"),
+        ("a: >2-\n    lead\n  a\n  b\n\n  c\n", "  lead\na\nb\n\nc"),
+        ("a: >2\n\n  x\n\n  \ttab\n", "\nx\n\ttab\n"),
+        ("a: >-\n  x > y\n\n  z >\n", "x > y\nz >"),
+        ("a: |\n  b: >\n    x\n\n      y\n", "b: >\n  x\n\n    y\n"),
+    ] {
+        let text = format!("{written}end: 1\n");
+        assert_eq!(value(&repair_folded(&text)), Some(json!({"a": given, "end": 1})), "{text}");
+    }
+    let correct = "a: >\n  x\n    y\n  z\n\n  w\n";
+    assert_eq!(repair_folded(correct), correct);
+}
+
+#[test]
 fn plain_scalars_have_the_types_of_yaml_1_1() {
     for (text, expected) in [
         ("yes", json!(true)),

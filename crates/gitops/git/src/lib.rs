@@ -41,13 +41,15 @@ pub use assemble::{File, Listing};
 pub use compose::{Composition, Include};
 pub use directory::Directory;
 pub use error::{ComposeError, FetchError, TreeError};
+pub use kogge_goyaml::repair_folded;
 pub use queue::UNPACKING;
 pub use range::{Range, version_of};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
 pub use render::{
     BuildError, Confined, Decryption, DecryptionKeys, KUSTOMIZATIONS, Lookup, Options,
-    RenderedObject, Renderer, Start, Variables, add_keys, render, try_system_calls,
+    RenderedObject, Renderer, Start, Variables, add_keys, render, render_chart_output,
+    try_system_calls,
 };
 pub use repository::{Commit, Repository};
 pub use services::GitHubApp;

@@ -71,6 +71,16 @@ pub fn render(tree: &Tree, options: &Options) -> Result<Vec<RenderedObject>, Bui
     finish::finish(build(Plan::of(tree, options)?, options)?, options)
 }
 
+/// Reads the output of a chart, and adds the common metadata of `options`. `file` names that text in errors.
+pub fn render_chart_output(
+    file: &str,
+    text: &str,
+    options: &Options,
+) -> Result<Vec<RenderedObject>, BuildError> {
+    let objects = plain::of_chart(file, text, &options.owner)?;
+    finish::finish(Built { objects, has_secret_patches: false }, options)
+}
+
 /// The objects of a build, before they are decrypted and get variables and metadata.
 struct Built {
     objects: Vec<RenderedObject>,

@@ -84,7 +84,32 @@ pub(super) fn refuse_pointer(file: &str, content: &[u8]) -> Result<(), BuildErro
 
 /// Reads the objects of one file, without those for tools.
 fn parse(file: &str, text: &str) -> Result<Vec<RenderedObject>, BuildError> {
-    let found = scalars::objects(text).map_err(|error| invalid(file, &error))?;
+    parse_as(file, text, yaml::Reading::Kustomize)
+}
+
+/// Reads the objects that Helm has rendered. `file` names them in errors.
+pub(super) fn of_chart(
+    file: &str,
+    text: &str,
+    owner: &str,
+) -> Result<Vec<RenderedObject>, BuildError> {
+    if text.len() > MAX_SIZE {
+        return Err(BuildError::invalid(
+            file,
+            0,
+            format!("it is larger than {} MiB", MAX_SIZE >> 20),
+        ));
+    }
+    let _permit = (text.len() > SMALL).then(|| UNPACKING.acquire(owner));
+    parse_as(file, text, yaml::Reading::ChartOutput)
+}
+
+fn parse_as(
+    file: &str,
+    text: &str,
+    reading: yaml::Reading,
+) -> Result<Vec<RenderedObject>, BuildError> {
+    let found = scalars::objects_as(text, reading).map_err(|error| invalid(file, &error))?;
     let object = |document: yaml::Document| RenderedObject {
         value: document.value,
         file: file.to_owned(),

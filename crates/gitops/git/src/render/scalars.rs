@@ -18,14 +18,24 @@ const END: char = '\u{e0c4}';
 
 /// Reads the objects of a manifest or of kustomize's output.
 pub(super) fn objects(text: &str) -> Result<Vec<Document>, Error> {
-    let found = objects_with(text, |it, is_first| is_huge(it) || !is_first && time(it).is_some())?;
+    objects_as(text, Reading::Kustomize)
+}
+
+/// In the output of a chart a date stays the text that Helm would send.
+pub(super) fn objects_as(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
+    let has_dates = reading == Reading::Kustomize;
+    let is_date = |word: &str| has_dates && time(word).is_some();
+    let found =
+        objects_with(text, reading, |it, is_first| is_huge(it) || !is_first && is_date(it))?;
     let is_text =
         |it: &Document| annotations(&it.value).is_none_or(|map| map.values().all(Value::is_string));
     if found.iter().all(is_text) {
         return Ok(found);
     }
     drop(found);
-    let mut found = objects_with(text, |it, is_first| is_huge(it) || !is_first && !is_word(it))?;
+    let mut found = objects_with(text, reading, |it, is_first| {
+        is_huge(it) || !is_first && !is_word(it) && (has_dates || time(it).is_none())
+    })?;
     for Document { value, .. } in &mut found {
         let annotations = value.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
         for it in annotations.into_iter().flat_map(Map::values_mut).filter(|it| !it.is_string()) {
@@ -57,9 +67,13 @@ pub(super) fn check(text: &str) -> Result<(), Error> {
     yaml::documents(&Marked::new(text, |it, _| is_huge(it)).text, Reading::Kustomize).map(drop)
 }
 
-fn objects_with(text: &str, wanted: impl Fn(&str, bool) -> bool) -> Result<Vec<Document>, Error> {
+fn objects_with(
+    text: &str,
+    reading: Reading,
+    wanted: impl Fn(&str, bool) -> bool,
+) -> Result<Vec<Document>, Error> {
     let marked = Marked::new(text, wanted);
-    let mut found = yaml::objects(&marked.text, Reading::Kustomize)?;
+    let mut found = yaml::objects(&marked.text, reading)?;
     for Document { value, .. } in &mut found {
         if let Some(annotations) = value.pointer_mut("/metadata/annotations") {
             marked.restore(annotations, true);

@@ -60,7 +60,7 @@ pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Resu
     let is_remote = job.is_remote;
     let result = tokio::task::spawn_blocking(move || {
         let rendered = fs::read_to_string(file).map_err(failed)?;
-        let objects = post_render(&it, &rendered);
+        let objects = post_render(&it, &kogge_git::repair_folded(&rendered));
         let objects = objects.map_err(|why| format!("could not post-render the chart: {why}"))?;
         let (mut hooks, others): (Vec<_>, _) = objects.into_iter().partition(is_hook);
         if is_undo {
@@ -83,7 +83,7 @@ pub(super) fn post_render(release: &HelmRelease, rendered: &str) -> Result<Vec<V
     if !["nohooks", "separate"].contains(&strategy) {
         return transform(release, rendered.to_owned());
     }
-    let all = yaml::objects(rendered, Reading::Kubectl).map_err(|it| it.to_string())?;
+    let all = yaml::objects(rendered, Reading::Helm).map_err(|it| it.to_string())?;
     let (mut hooks, others): (Vec<Value>, Vec<Value>) =
         all.into_iter().map(|it| it.value).partition(is_hook);
     if strategy == "separate" {
@@ -108,6 +108,10 @@ fn transform(release: &HelmRelease, mut text: String) -> Result<Vec<Value>, Stri
         owner: release.metadata.namespace.clone(),
         ..Options::default()
     };
+    if !release.spec.post_renderers.is_empty() {
+        // kustomize refuses equal keys, and rewrites dates.
+        text = to_text(&read(&text, &strict())?);
+    }
     for renderer in &release.spec.post_renderers {
         let patches = renderer.kustomize.patches.clone();
         let images = renderer.kustomize.images.clone();
@@ -115,7 +119,13 @@ fn transform(release: &HelmRelease, mut text: String) -> Result<Vec<Value>, Stri
     }
     let mut common = release.spec.common_metadata.clone().unwrap_or_default();
     common.labels.extend(origin_labels(release));
-    render(text, &Options { labels: common.labels, annotations: common.annotations, ..strict() })
+    read(&text, &Options { labels: common.labels, annotations: common.annotations, ..strict() })
+}
+
+fn read(text: &str, options: &Options) -> Result<Vec<Value>, String> {
+    let objects =
+        kogge_git::render_chart_output(RENDERED, text, options).map_err(|it| chain(&it))?;
+    Ok(objects.into_iter().map(|it| it.value).collect())
 }
 
 fn render(text: String, options: &Options) -> Result<Vec<Value>, String> {
@@ -154,6 +164,16 @@ mod tests {
         };
         let found = all.iter().map(|it| &it.value).filter(has_labels).map(object::name);
         assert_eq!(found.collect::<Vec<_>>(), labelled);
+    }
+
+    #[test]
+    fn last_of_equal_keys_wins_and_a_date_stays_as_it_is() {
+        let rendered =
+            "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, annotations: {port: 1.10}},
+            data: {a: first, since: 2024-01-01, a: last}}";
+        let objects = post_render(&HelmRelease::default(), rendered).unwrap();
+        assert_eq!(objects[0]["data"], json!({"a": "last", "since": "2024-01-01"}));
+        assert_eq!(object::annotation(&objects[0], "port"), Some("1.10"));
     }
 
     #[test]

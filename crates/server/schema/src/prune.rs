@@ -21,6 +21,13 @@ pub fn prune(ty: Type, object: &mut Value) -> Result<Vec<String>, normalize::Typ
     Ok(unknown)
 }
 
+/// Like [`prune`], for a value below the top of an object.
+pub(crate) fn prune_value(ty: Type, value: &mut Value) -> Vec<String> {
+    let mut unknown = Vec::new();
+    walk(ty, value, &Path::Root.field("value"), &mut unknown);
+    unknown
+}
+
 fn walk(ty: Type, value: &mut Value, path: &Path, unknown: &mut Vec<String>) {
     match value {
         Value::Object(map) => match ty.shape() {

@@ -160,6 +160,11 @@ invalid-defaults:
 - schema: {type: object, properties: {a: {type: integer, minimum: 1}}, default: {a: 0}}
 - schema: {type: integer, default: 2, x-kubernetes-validations: [{rule: self < 2}]}
 - {schema: {type: object, required: [a], properties: {a: {type: integer, default: 1}}, default: {}}, query: dryRun=All}
+defaults-of-maps-and-lists:
+- {schema: {type: object, additionalProperties: {type: string}, default: {default: warn}}, query: dryRun=All}
+- {schema: {type: object, additionalProperties: {type: object}, default: {a: {b: 1}}}, query: dryRun=All}
+- {schema: {type: object, properties: {metadata: {type: object, properties: {a: {type: string}}}}, default: {metadata: {a: b}}}, query: dryRun=All}
+- {schema: {type: array, items: {type: object}, default: [{a: 1}]}, query: dryRun=All}
 invalid-names:
 - definition: {metadata: {name: things.example}, spec: {group: example}}
 - definition: {metadata: {name: things.a.k8s.io}, spec: {group: a.k8s.io}}

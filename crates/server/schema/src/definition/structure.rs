@@ -198,9 +198,7 @@ impl<'a> Walk<'a> {
         let graph = Schema::structural(schema);
         let path = path.field("default");
         let mut value = given.clone();
-        if given.is_object()
-            && prune::prune(graph.root(), &mut value).is_ok_and(|it| !it.is_empty())
-        {
+        if !prune::prune_value(graph.root(), &mut value).is_empty() {
             return self.causes.invalid(&path, given, "must not have unknown fields");
         }
         let mut faults = custom::validate(graph.root(), given, None);

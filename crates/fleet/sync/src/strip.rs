@@ -66,7 +66,7 @@ fn strip_kind(object: &mut Value) {
         "Job" => job(object),
         "Pod" if is_pod(object) => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
         // The address may be taken or out of range on another cluster.
-        "Service" if !matches!(text(object, "/spec/clusterIP"), "" | "None") => {
+        "Service" if has_fixed_address(object) => {
             remove(object, "/spec", &["clusterIP", "clusterIPs"]);
         }
         "PersistentVolumeClaim" if is_bound(object) => remove(object, "/spec", &["volumeName"]),
@@ -77,6 +77,11 @@ fn strip_kind(object: &mut Value) {
         }
         _ => {}
     }
+}
+
+/// Whether an object is a Service with a `clusterIP` that its copies do not get.
+pub fn has_fixed_address(object: &Value) -> bool {
+    object["kind"] == "Service" && !matches!(text(object, "/spec/clusterIP"), "" | "None")
 }
 
 fn remove(object: &mut Value, at: &str, names: &[&str]) {

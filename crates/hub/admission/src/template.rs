@@ -21,6 +21,9 @@ use serde_json::Value;
 const RUN_NOWHERE: [(&str, &str, &str); 2] =
     [("apps", "ReplicaSet", "a Deployment"), ("", "Endpoints", "an EndpointSlice")];
 
+const FIXED_ADDRESS: &str = "spec.clusterIP has no effect, since each cluster assigns its own address to a template's \
+    copy; to keep it, deliver the Service with instances";
+
 /// Kinds that can be placed together with a workload.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
 
@@ -114,6 +117,9 @@ pub(super) fn advise(
     let mut warnings = ignored_marks(object);
     let is_new = request.operation == Operation::Create;
     warnings.extend(runs_nowhere(&key).filter(|_| is_new));
+    if kogge_sync::strip::has_fixed_address(object) && policies.select(object).is_some() {
+        warnings.push(FIXED_ADDRESS.to_owned());
+    }
     if templates::is_template(cache, &key)
         && key.kind != "Namespace"
         && !super::consent::is_given(object)

@@ -7,6 +7,7 @@ use kogge_state::{
     policies::{TAKE_OVER, names_kind_of},
     reports::placement_status::PlacementStatus,
 };
+use kogge_sync::strip::has_fixed_address;
 use kogge_view::SMALL_FLEET;
 use serde_json::Value;
 
@@ -160,9 +161,15 @@ pub(super) fn awaited_overrides(policy: &Policy) -> Option<String> {
     })
 }
 
-/// Fields of the policy, and labels and annotations of the template, that have no effect.
+/// Fields of the policy, and fields, labels and annotations of the template, that have no effect.
 pub(super) fn unsupported(template: &Value, policy: &Policy) -> Vec<String> {
-    [policy.spec.unsupported(), kogge_api::policy::unsupported_marks(template)].concat()
+    let address = has_fixed_address(template).then(|| "spec.clusterIP".to_owned());
+    [
+        policy.spec.unsupported(),
+        kogge_api::policy::unsupported_marks(template),
+        Vec::from_iter(address),
+    ]
+    .concat()
 }
 
 fn differs(older: &Policy, policy: &Policy) -> bool {

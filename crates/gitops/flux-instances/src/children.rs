@@ -3,7 +3,7 @@
 //! Flux's kinds among them become instances of the same cluster. Flux's own programs are left out,
 //! since the hub does their work.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use kogge_api::{
     Kind, ObjectMeta,
@@ -35,14 +35,9 @@ pub fn adapt(
         return Ok(Vec::new());
     }
     let objects = Arc::make_mut(objects);
-    let keeps_programs = programs::is_allowed(&writer.metadata)
-        || programs::is_add_on(objects.iter().map(|it| &it.value));
-    let is_new = |object: &Value| !inventory::has(writer, &ObjectKey::of(object));
-    let own = own_keys(&hub.cache, objects, writer, source);
-    let is_left_out = |object: &mut RenderedObject| {
-        !keeps_programs && programs::is_program(&object.value) && is_new(&object.value)
-            || own.contains(&ObjectKey::of(&object.value))
-    };
+    let mut keys = programs_to_leave_out(writer, objects);
+    keys.extend(own_keys(&hub.cache, objects, writer, source));
+    let is_left_out = |object: &mut RenderedObject| keys.contains(&ObjectKey::of(&object.value));
     let left_out = objects.extract_if(.., is_left_out).map(|it| ObjectKey::of(&it.value)).collect();
     if hub.cache.get(source).is_some_and(|it| !it.mentions(INSTANCE_HOME)) {
         for it in objects.iter_mut().filter(|it| it.value["kind"] == "Alert") {
@@ -53,6 +48,22 @@ pub fn adapt(
     let children = objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
     make_instances(hub, KUSTOMIZATION, &writer.metadata, &hub.tenants.identity(writer), children)?;
     Ok(left_out)
+}
+
+/// The parts of Flux's own installation that an instance does not apply.
+pub fn programs_to_leave_out(
+    writer: &Kustomization,
+    objects: &[RenderedObject],
+) -> BTreeSet<ObjectKey> {
+    let all = objects.iter().map(|it| &it.value);
+    if Instance::of_metadata(&writer.metadata).is_none()
+        || programs::is_allowed(&writer.metadata)
+        || programs::is_add_on(all.clone())
+    {
+        return BTreeSet::new();
+    }
+    let keys = all.filter(|it| programs::is_program(it)).map(ObjectKey::of);
+    keys.filter(|key| !inventory::has(writer, key)).collect()
 }
 
 /// Turns objects of Flux's kinds into instances of the cluster of their writer, which has `kind`.

@@ -37,6 +37,7 @@ use super::{
     has_applied,
     history::needs_commit,
     inventory::{self, entries},
+    omissions::render_tree,
     prune::Elsewhere,
     sandbox::Setting,
     source_of,
@@ -233,12 +234,13 @@ impl KustomizationController {
         let options = Options { access, remote_bases, allowed, owner, quota, ignore, ..options };
         let git = self.git.clone();
         let path = within_source(&kustomization.spec.path).to_owned();
+        let writer = kustomization.clone();
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
                 Unavailable::Unreadable(message) => Failure::new(reason::BUILD_FAILED, message),
                 other => Failure::new(reason::ARTIFACT_FAILED, other.message()),
             })?;
-            git.renderer.render(&tree, &options).map_err(|it| failure(&it))
+            render_tree(&git, &tree, &writer, options).map_err(|it| failure(&it))
         });
         rendered
             .await

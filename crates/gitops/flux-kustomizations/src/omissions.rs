@@ -9,6 +9,7 @@ use kogge_api::{
 };
 use kogge_client::Fault;
 use kogge_engine::cache::Cache;
+use kogge_flux_core::artifacts::git::Git;
 use kogge_flux_core::{
     bootstrap::{Variant, own_keys},
     caveats::FIELDS_LEFT_OUT,
@@ -18,7 +19,7 @@ use kogge_flux_core::{
 };
 use kogge_flux_instances::children;
 use kogge_flux_sources::on_cluster::AWAITS_CHANGE;
-use kogge_git::RenderedObject;
+use kogge_git::{BuildError, Options, RenderedObject, Tree};
 use kogge_model::{ObjectKey, object, text::list};
 use kogge_sync::inventory;
 
@@ -33,6 +34,26 @@ pub(super) struct Omitted {
     /// No health check waits for these objects.
     pub keys: Vec<ObjectKey>,
     pub condition: Option<Condition>,
+}
+
+/// Flux's own installation has expressions such as `${var}` in its descriptions. It is left out, so they must not fail
+/// the build.
+pub(super) fn render_tree(
+    git: &Git,
+    tree: &Tree,
+    writer: &Kustomization,
+    options: Options,
+) -> Result<Rendered, BuildError> {
+    let failure = match git.renderer.render(tree, &options) {
+        Err(failure @ BuildError::Invalid { .. }) if options.variables.is_some() => failure,
+        other => return other,
+    };
+    let as_written = git.renderer.render(tree, &Options { variables: None, ..options.clone() })?;
+    let left_out = children::programs_to_leave_out(writer, &as_written);
+    if left_out.is_empty() {
+        return Err(failure);
+    }
+    git.renderer.render(tree, &Options { left_out, ..options })
 }
 
 /// Turns a render into the objects to apply. An object in the inventory stays, or it would be pruned.

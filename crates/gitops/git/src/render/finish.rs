@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{well_known::HAS_SECRETS, yaml::Memory};
+use kogge_model::{ObjectKey, well_known::HAS_SECRETS, yaml::Memory};
 use serde_json::{Map, Value};
 
 use super::{
@@ -34,7 +34,9 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
             });
         }
         has_secrets |= has_secret_patches;
-        if let Some(substitution) = &mut substitution {
+        if let Some(substitution) = &mut substitution
+            && !options.left_out.contains(&ObjectKey::of(value))
+        {
             has_secrets |= substitution.apply(value, has_secrets).map_err(invalid)?;
         }
         check_identity(value).map_err(invalid)?;

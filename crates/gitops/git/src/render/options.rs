@@ -1,7 +1,13 @@
 //! The options of a rendering, from the Kustomization and its GitRepository.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{Decryption, DecryptionKeys, Variables};
@@ -29,6 +35,8 @@ pub struct Options {
     pub build_metadata: Vec<String>,
     /// `postBuild`. With `None`, expressions stay as they are.
     pub variables: Option<Variables>,
+    /// The objects that get no variables, since the caller leaves them out.
+    pub left_out: BTreeSet<ObjectKey>,
     pub decryption: Decryption,
     /// Annotates objects that are not Secrets but contain secrets: `flux::HAS_SECRETS`.
     pub marks_secrets: bool,
@@ -64,6 +72,7 @@ impl Default for Options {
             ignore_missing_components: false,
             build_metadata: Vec::new(),
             variables: None,
+            left_out: BTreeSet::new(),
             decryption: Decryption::Refuse,
             marks_secrets: false,
             ignore: None,

@@ -105,8 +105,7 @@ fn advice_for_missing(key: &ObjectKey, other_version: Option<Resource>) -> Strin
         }
         (source::GROUP, "Bucket") => INSTEAD_OF_BUCKET,
         (OPERATOR_GROUP, "ResourceSet" | "ResourceSetInputProvider") => {
-            "the hub expands no ResourceSets, so commit the output of flux-operator build resourceset \
-             -f FILE in its place"
+            kogge_sync::health::INSTEAD_OF_RESOURCE_SET
         }
         _ => "apply its CustomResourceDefinition first",
     };

@@ -9,6 +9,8 @@ use serde_json::Value;
 
 use super::{Health, State, by_progress, holds};
 
+pub const INSTEAD_OF_RESOURCE_SET: &str = "the hub expands no ResourceSets, so commit the output of flux-operator build resourceset -f FILE in its place";
+
 /// Conditions that are true for a healthy object.
 const GOOD: [&str; 12] = [
     condition::READY,
@@ -97,6 +99,14 @@ const PHASES: [(State, &str); 3] = [
 
 /// Returns the health of a custom resource. `None` if its status has no usual condition or phase.
 pub fn general(object: &Value) -> Option<Health> {
+    let is_set = (kogge_model::object::group(object), text(object, "/kind"))
+        == ("fluxcd.controlplane.io", "ResourceSet");
+    if is_set && kogge_model::object::condition(object, condition::READY).is_none() {
+        return Some(Health::new(
+            State::InProgress,
+            format!("nothing has expanded it; {INSTEAD_OF_RESOURCE_SET}"),
+        ));
+    }
     let status = &object["status"];
     let generation = number(object, "/metadata/generation");
     if is_stale(status, generation.unwrap_or(0)) {

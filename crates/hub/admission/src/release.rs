@@ -1,6 +1,9 @@
 //! Checks the rules of a HelmRelease that its schema cannot express.
 
-use kogge_apiserver::{AdmissionRequest, status::Failure};
+use kogge_apiserver::{
+    AdmissionRequest,
+    status::{Cause, Failure},
+};
 use kogge_flux::Unsupported;
 use kogge_model::object::text;
 
@@ -14,6 +17,17 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
         let why = "exactly one of spec.chart and spec.chartRef must be set";
         causes.push(invalid_value("spec.chartRef".into(), text(spec, "/chartRef/name"), why));
     }
+    let chart = &spec["chart"];
+    let lacks = |field: &&str| {
+        chart["spec"].is_object()
+            && chart["kind"] != "OCIRepository"
+            && chart["spec"][field].is_null()
+    };
+    causes.extend(["chart", "sourceRef"].into_iter().filter(lacks).map(|field| Cause {
+        reason: "FieldValueRequired",
+        message: "Required value".to_owned(),
+        field: format!("spec.chart.spec.{field}"),
+    }));
     if spec.get("values").is_some_and(|it| !it.is_object() && !it.is_null()) {
         // The message leaves out the values, which may be secret.
         causes.push(invalid_value("spec.values".into(), "...", "must be a map"));

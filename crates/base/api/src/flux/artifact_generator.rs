@@ -7,7 +7,7 @@ use crate::{
     Condition, kind,
     meta::{Object, is_zero},
     row::{Column, Row},
-    schema::HasSchema,
+    schema::{HasSchema, anything, text},
 };
 
 const SOURCE_KINDS: [&str; 5] =
@@ -31,6 +31,14 @@ impl ArtifactGenerator {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[schema(required(&["artifacts", "sources"]))]
+#[schema(field(
+    "serviceAccountName",
+    text("Not supported: the ServiceAccount that may write the artifacts.")
+))]
+#[schema(field(
+    "managedNamespaces",
+    anything("Not supported: Namespaces to create for the artifacts.")
+))]
 pub struct ArtifactGeneratorSpec {
     /// Sources to copy from.
     #[schema(at_least_one)]
@@ -71,6 +79,8 @@ pub struct AliasedSource {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[schema(required(&["copy", "name"]))]
+#[schema(field("namespace", text("Not supported: another namespace for the ExternalArtifact.")))]
+#[schema(field("inputsFrom", text("Not supported: a file with inputs for a ResourceSet.")))]
 pub struct OutputArtifact {
     /// Name of the ExternalArtifact.
     #[schema(not_empty)]
@@ -106,6 +116,9 @@ pub struct CopyOperation {
     /// Overwrite files, merge YAML files, or extract archives. The default is Overwrite.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strategy: Option<CopyStrategy>,
+    /// Copy nothing if `from` matches no file, instead of failing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub optional: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]

@@ -10,7 +10,7 @@ use crate::{
     schema::{HasSchema, duration, local_reference},
 };
 
-const TYPES: [&str; 34] = [
+const TYPES: [&str; 35] = [
     "alertmanager",
     "azuredevops",
     "azureeventhub",
@@ -32,6 +32,7 @@ const TYPES: [&str; 34] = [
     "grafana",
     "incident.io",
     "lark",
+    "mastodon",
     "matrix",
     "msteams",
     "nats",

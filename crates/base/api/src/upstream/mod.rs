@@ -47,6 +47,15 @@ pub fn unsupported(kind: &str, object: &Value) -> Vec<&'static str> {
     found
 }
 
+/// Whether the list has a mark for a field, or for one above it.
+pub fn is_marked(kind: &str, path: &str) -> bool {
+    let covers = |marked: &&str| {
+        path.strip_prefix(marked)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+    };
+    KINDS.get(kind).is_some_and(|fields| fields.keys().any(covers))
+}
+
 /// Artifacts and charts can be verified only with cosign.
 fn unsupported_verification(kind: &str, spec: &Value) -> Option<&'static str> {
     let (verify, notation) = match kind {

@@ -1,6 +1,7 @@
 //! Deletes the finished hooks that would keep a deleted PVC from ending.
 
 use kogge_client::{DeleteOptions, Error};
+use kogge_engine::cache::Object;
 use kogge_model::{ObjectKey, Resource, object, well_known::HELM_HOOK};
 use serde_json::Value;
 
@@ -20,7 +21,7 @@ impl Admitted {
         }
         let like = ObjectKey::new("", "Pod", &claim.namespace, "");
         let mut deleted = Vec::new();
-        for pod in self.to.hub.cache.with_prefix(&like, |_| true).iter().map(|it| it.value()) {
+        for pod in self.to.hub.cache.with_prefix(&like, |_| true).iter().map(Object::value) {
             let is_hook = object::annotation(&pod, HELM_HOOK).is_some();
             if is_hook && is_own(&pod) && kogge_content::holds(&pod, claim) {
                 let options = DeleteOptions::default();

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{EXTERNAL, GIT, INSTEAD_OF_BUCKET, OCI};
 
+const USE_CHART_REF: &str = "write an OCIRepository, and name it in spec.chartRef";
 const FIELDS_IGNORED: &str = "FieldsIgnored";
 
 /// Fields of a GitRepository that may be ignored: credentials come from the Secret all the same.
@@ -94,6 +95,7 @@ impl Unsupported {
             (*found == value).then(|| format!("spec.{field}: {value}"))
         };
         blocking.extend(with("chart.spec.sourceRef.kind", "Bucket".into()));
+        blocking.extend(with("chart.kind", OCI.into()));
         ignored.extend(with("waitStrategy.name", "legacy".into()));
         ignored.extend(with("persistentClient", false.into()));
         Self { done: "released", blocking, ignored, has_account: false }
@@ -105,11 +107,14 @@ impl Unsupported {
             if self.blocking.len() == 1 { ("is", "it is") } else { ("are", "they are") };
         let fields = self.blocking.join(", ");
         let done = self.done;
+        let is_own_repository = |field: &String| field.starts_with("spec.chart.kind");
         // A Bucket is the only kind of source that the schemas allow and the hub lacks.
-        let has_bucket = self.blocking.iter().any(|it| it.contains(".kind"));
+        let has_bucket =
+            self.blocking.iter().any(|it| it.contains(".kind") && !is_own_repository(it));
         let ways = [
             self.has_account.then_some(cloud::ONLY_INSTANCES),
             has_bucket.then_some(INSTEAD_OF_BUCKET),
+            self.blocking.iter().any(is_own_repository).then_some(USE_CHART_REF),
         ];
         let advice: String = ways.into_iter().flatten().flat_map(|it| ["; ", it]).collect();
         (!self.blocking.is_empty()).then(|| {
@@ -174,6 +179,15 @@ mod tests {
             &[&format!("spec.sourceRef.kind is {blocks}; {INSTEAD_OF_BUCKET}")],
         );
         check("force", json!(true), &[]);
+    }
+
+    #[test]
+    fn new_fields_of_flux_stop_their_object() {
+        let refusal = |kind: &str, spec: Value| Unsupported::of(kind, &spec).refusal().unwrap();
+        let chart = json!({"chart": {"kind": "OCIRepository", "spec": {"url": "oci://a/b"}}});
+        assert!(refusal("HelmRelease", chart).ends_with(&format!("are set; {USE_CHART_REF}")));
+        let artifacts = json!({"artifacts": [{"namespace": "other"}]});
+        assert!(refusal("ArtifactGenerator", artifacts).starts_with("spec.artifacts[].namespace"));
     }
 
     #[test]

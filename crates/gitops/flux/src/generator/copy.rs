@@ -46,6 +46,7 @@ pub(super) fn run(
             to: path_of(&operation.to).map_err(field("to"))?,
             excludes: Excludes::new(&operation.exclude).map_err(field("exclude"))?,
             strategy: operation.strategy.unwrap_or_default(),
+            is_optional: operation.optional,
             artifact: &mut artifact,
             budget: &mut *budget,
         };
@@ -86,6 +87,7 @@ struct Copier<'a> {
     to: String,
     excludes: Excludes,
     strategy: CopyStrategy,
+    is_optional: bool,
     artifact: &'a mut Listing,
     budget: &'a mut Budget,
 }
@@ -98,7 +100,7 @@ impl Copier<'_> {
         } else if let Some(file) = source.get(from) {
             self.copy_file(from, file, is_into_directory)
         } else if !from.is_empty() && below(source, from).next().is_none() {
-            Err("the source has no such file or directory".to_owned())
+            self.without_files("the source has no such file or directory")
         } else if self.strategy == CopyStrategy::Extract {
             Err("the strategy Extract needs an archive, not a directory".to_owned())
         } else {
@@ -170,10 +172,14 @@ impl Copier<'_> {
             }
         }
         match (has_match, has_kept) {
-            (false, _) => Err("no file matches".to_owned()),
-            (true, false) => Err("exclude leaves out all files that match".to_owned()),
+            (false, _) => self.without_files("no file matches"),
+            (true, false) => self.without_files("exclude leaves out all files that match"),
             (true, true) => Ok(()),
         }
+    }
+
+    fn without_files(&self, why: &str) -> Result<(), String> {
+        if self.is_optional { Ok(()) } else { Err(why.to_owned()) }
     }
 
     fn spend(&mut self, path: &str, steps: usize) -> Result<(), String> {
@@ -236,7 +242,7 @@ fn is_archive(path: &str) -> bool {
 /// Merges all documents of a file as Helm merges values. An error quotes no content.
 fn merge(into: &mut Value, content: &[u8]) -> Result<(), String> {
     let text = str::from_utf8(content).map_err(|_| "it is not UTF-8")?;
-    let documents = yaml::documents(text, Reading::Kubectl);
+    let documents = yaml::documents(text, Reading::Helm);
     for it in documents.map_err(|it| format!("line {} is not valid YAML", it.line))? {
         match it.value {
             Value::Null => {}

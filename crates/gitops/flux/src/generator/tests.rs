@@ -49,6 +49,7 @@ fn run(operations: &[&str]) -> Result<Listing, String> {
             to: format!("@artifact{}", words[1]),
             exclude: exclude.map(ToString::to_string).collect(),
             strategy,
+            optional: false,
         }
     };
     copy::run(&operations.iter().map(read).collect::<Vec<_>>(), &sources(), &mut Budget::default())
@@ -122,6 +123,15 @@ fn faults_of_a_copy_name_their_operation() {
         ),
     ] {
         check(&["s/apps/x.yaml /a.yaml", operation], &format!("copy[1]{want}"));
+    }
+}
+
+#[test]
+fn optional_copy_may_match_no_file() {
+    for from in ["@s/missing", "@s/*.missing"] {
+        let to = "@artifact/".into();
+        let copy = CopyOperation { from: from.into(), to, optional: true, ..Default::default() };
+        assert!(copy::run(&[copy], &sources(), &mut Budget::default()).unwrap().is_empty());
     }
 }
 

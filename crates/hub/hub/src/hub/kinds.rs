@@ -64,6 +64,7 @@ fn other_versions(group: &str, kind: &str) -> &'static [&'static str] {
     match group {
         kogge_api::services::GROUP => &[kogge_api::services::BETA],
         "helm.toolkit.fluxcd.io" => &["v2beta2", "v2beta1"],
+        _ if kinds::is_flux(group) && ["Alert", "Provider"].contains(&kind) => &["v1", "v1beta2"],
         _ if ["ArtifactGenerator", "ExternalArtifact"].contains(&kind) => &[],
         _ if kinds::is_flux(group) => &["v1beta2"],
         _ => &[],

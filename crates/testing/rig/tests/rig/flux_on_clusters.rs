@@ -86,6 +86,47 @@ fn second_flux_is_left_out_and_no_health_check_waits_for_it() {
 }
 
 #[test]
+fn own_installation_of_flux_needs_no_variables() {
+    let described = controller("helm-controller").replace(
+        "name: helm-controller, namespace",
+        "annotations: {about: 'as in ${var:}'}, name: helm-controller, namespace",
+    );
+    let shop = Shop::with(&[("app", described + &config_map("default", "settings", "v${number}"))]);
+    shop.add("app", "postBuild: {substitute: {number: '7'}}");
+    shop.cluster.shows("get configmap settings -o yaml", "value: v7");
+    shop.cluster.lacks("deployment helm-controller");
+}
+
+#[test]
+fn resource_set_that_nothing_expands_is_not_healthy() {
+    let set = "---\n{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {name: a, namespace: default}}\n";
+    let shop =
+        Shop::with(&[("app", open_definition("fluxcd.controlplane.io", "ResourceSet") + set)]);
+    shop.add("app", "");
+    shop.shows_condition("app.member1", "WorkloadsHealthy", "flux-operator build resourceset");
+}
+
+#[test]
+fn alert_and_provider_have_both_versions() {
+    let objects = |version: &str| {
+        format!(
+            "---
+{{apiVersion: notification.toolkit.fluxcd.io/{version}, kind: Provider,
+  metadata: {{name: {version}, namespace: kogge-system}}, spec: {{type: generic, suspend: true}}}}
+---
+{{apiVersion: notification.toolkit.fluxcd.io/{version}, kind: Alert, metadata: {{name: {version}, namespace: kogge-system}},
+  spec: {{providerRef: {{name: {version}}}, eventSources: [{{kind: Kustomization, name: '*'}}]}}}}
+"
+        )
+    };
+    let shop = Shop::with(&[("app", objects("v1") + &objects("v1beta3"))]);
+    shop.add("app", "");
+    let conditions = "{range .items[*]}{.metadata.name}={.status.conditions[0].status},{end}";
+    let query = ["get", "alerts", "-n", "kogge-system", "-o", &format!("jsonpath={conditions}")];
+    shop.hub.shows(query, "v1.member1=True,v1beta3.member1=True,");
+}
+
+#[test]
 fn refusal_of_a_kind_has_its_way_out() {
     let shop = Shop::with(&[]);
     shop.hub.apply(policy("app", "", "") + &kustomization("app", "shop", "app", ""));

@@ -86,9 +86,24 @@ fn chart() -> Schema {
         ("ignoreMissingValuesFiles", boolean("Ignore values files that do not exist.")),
         ("verify", anything("Verification of the chart's signature.")),
     ];
-    let spec = object("Spec of the HelmChart.", spec).required(&["chart", "sourceRef"]);
-    let fields =
-        [("metadata", Metadata::schema().about("Metadata of the HelmChart.")), ("spec", spec)];
+    let about = "Not supported: a field of an OCIRepository.";
+    let texts = ["ignore", "provider", "serviceAccountName", "timeout", "url"];
+    let objects = ["certSecretRef", "layerSelector", "proxySecretRef", "ref", "secretRef"];
+    let spec = object("Spec of the HelmChart.", spec)
+        .fields(texts.map(|name| (name, text(about))))
+        .fields(objects.map(|name| (name, anything(about))))
+        .fields(["insecure", "suspend"].map(|name| (name, boolean(about))));
+    let fields = [
+        (
+            "kind",
+            one_of(
+                "Kind of the source. Only HelmChart is supported.",
+                &["HelmChart", "OCIRepository"],
+            ),
+        ),
+        ("metadata", Metadata::schema().about("Metadata of the HelmChart.")),
+        ("spec", spec),
+    ];
     object("The HelmChart that the hub creates for this release.", fields).required(&["spec"])
 }
 

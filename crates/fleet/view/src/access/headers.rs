@@ -3,7 +3,7 @@
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use kogge_apiserver::{User, status::Failure, websocket};
 use kogge_client::forward::IMPERSONATE_USER;
-use kogge_model::well_known::{AUTHENTICATED, CLUSTER_ADMINS, MASTERS, SYSTEM_NAMESPACE};
+use kogge_model::well_known::{CLUSTER_ADMINS, MASTERS, SYSTEM_NAMESPACE};
 
 /// Headers that apply to one connection only (RFC 9110, 7.6.1).
 const HOP_BY_HOP: [&str; 6] =
@@ -67,14 +67,15 @@ fn is_system(user: &str, is_reserved: &dyn Fn(&str) -> bool) -> bool {
     }
 }
 
-/// Leaves out groups that have rights on clusters without a decision of their owners.
+/// Leaves out groups that have rights on clusters without a decision of their owners. A cluster adds
+/// `system:authenticated` by itself, and GKE's Autopilot may refuse to impersonate it.
 fn group_on_cluster<'a>(group: &'a str, user: &str) -> Option<&'a str> {
     let is_own = account_namespace(user)
         .is_some_and(|namespace| group == ACCOUNTS || group == format!("{ACCOUNTS}:{namespace}"));
     match group {
         // The kubeconfigs of earlier releases have this group.
         MASTERS => Some(CLUSTER_ADMINS),
-        _ if is_own || group == AUTHENTICATED => Some(group),
+        _ if is_own => Some(group),
         _ if group.starts_with("system:") || group.starts_with("kubeadm:") => None,
         _ => Some(group),
     }
@@ -134,7 +135,6 @@ mod tests {
         insta::assert_snapshot!(forwarded("ann", &given).unwrap(), @r#"
         connection: "Upgrade"
         impersonate-group: "shop"
-        impersonate-group: "system:authenticated"
         impersonate-user: "ann"
         sec-websocket-protocol: "v5"
         upgrade: "websocket"

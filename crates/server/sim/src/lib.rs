@@ -20,6 +20,7 @@ mod kubelet_api;
 mod member;
 mod metrics;
 mod node_lifecycle;
+mod node_ports;
 mod nodes;
 mod priority;
 mod provisioner;

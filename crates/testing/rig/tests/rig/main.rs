@@ -1,6 +1,7 @@
 //! The rules of a fleet, on the rig in virtual time.
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
+mod addresses;
 mod admission;
 mod approvals;
 mod bootstrap;

@@ -15,7 +15,8 @@ fn door(name: &str) -> String {
     let all = json!([
         {"apiVersion": "v1", "kind": "Service",
             "metadata": {"name": "door", "annotations": {"kogge.dev/dns-names": name}},
-            "spec": {"type": "LoadBalancer", "selector": labels, "ports": [{"port": 80}]}},
+            "spec": {"type": "LoadBalancer", "loadBalancerClass": "example.com/by-hand",
+                "selector": labels, "ports": [{"port": 80}]}},
         {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "door", "labels": labels},
             "spec": {"containers": [{"name": "app", "image": "app"}]}},
     ]);

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use kogge_model::object;
 use serde_json::{Value, json};
 
-use crate::controllers::{
-    Effect,
-    cache::Cache,
-    kind::{Key, Kind},
+use crate::{
+    controllers::{
+        Effect,
+        cache::Cache,
+        kind::{Key, Kind},
+    },
+    node_ports::NODE_PORTS,
 };
-
-const NODE_PORTS: std::ops::Range<i64> = 30_000..32_768;
 
 /// Assigns the missing address and node ports.
 pub(super) fn assign(cache: &Cache, key: &Key, service: &Value) -> Option<Effect> {
@@ -46,7 +47,7 @@ fn free_address(cache: &Cache, uid: &str) -> String {
     free.next().unwrap_or_default()
 }
 
-fn hash(uid: &str) -> u32 {
+pub(super) fn hash(uid: &str) -> u32 {
     uid.bytes().fold(17_u32, |hash, it| hash.wrapping_mul(31).wrapping_add(u32::from(it)))
 }
 

@@ -1,8 +1,9 @@
 //! Service: assigns its address and publishes its pods as EndpointSlices and Endpoints.
 //!
-//! Reading order: `address`, `ports`, `slices`, `endpoints`, this file.
+//! Reading order: `address`, `balancer`, `ports`, `slices`, `endpoints`, this file.
 
 mod address;
+mod balancer;
 mod endpoints;
 mod ports;
 mod slices;
@@ -35,7 +36,9 @@ pub(super) fn decide(cache: &Cache, key: &Key) -> Vec<Effect> {
     let Some(service) = cache.get(key).filter(|it| !object::is_deleting(it)) else {
         return endpoints::delete(cache, key).into_iter().collect();
     };
-    let mut effects: Vec<Effect> = address::assign(cache, key, service).into_iter().collect();
+    let assigned =
+        address::assign(cache, key, service).or_else(|| balancer::assign(cache, key, service));
+    let mut effects = Vec::from_iter(assigned);
     let selector = labels_of(&service["spec"]["selector"]);
     if selector.is_empty() || service["spec"]["type"] == "ExternalName" {
         return effects;

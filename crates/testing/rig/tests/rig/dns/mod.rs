@@ -29,7 +29,7 @@ metadata:
   name: web
   namespace: {namespace}
   annotations: {{kogge.dev/dns-names: '{name}', kogge.dev/dns-ttl: '5'}}
-spec: {{type: LoadBalancer, selector: {{app: web}}, ports: [{{port: 80}}]}}
+spec: {{type: LoadBalancer, loadBalancerClass: example.com/by-hand, selector: {{app: web}}, ports: [{{port: 80}}]}}
 "
     )
 }

@@ -32,7 +32,7 @@ metadata:
   name: {app}
   namespace: {app}
   annotations: {{kogge.dev/dns-names: {app}.example.com, kogge.dev/dns-ttl: '2'}}
-spec: {{type: LoadBalancer, selector: {{app: {app}}}, ports: [{{port: 80}}]}}
+spec: {{type: LoadBalancer, loadBalancerClass: example.com/by-hand, selector: {{app: {app}}}, ports: [{{port: 80}}]}}
 "
     );
     namespace(app) + &deployment(app, app, 0) + &service

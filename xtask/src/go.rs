@@ -1,7 +1,7 @@
 //! Builds the programs of other projects from their Go modules.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
@@ -17,18 +17,34 @@ pub fn require(program: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Downloads a module, and returns the folder with its files in Go's cache.
+///
+/// For a module that needs a newer Go, the download reports an error and names only the archive. Its files are there
+/// all the same.
+pub fn files(name: &str, version: &str) -> anyhow::Result<PathBuf> {
+    require(name)?;
+    let release = format!("{name}@{version}");
+    let mut download = run::command("go", &["mod", "download", "-json", &release]);
+    let printed = download.current_dir(std::env::temp_dir()).output()?.stdout;
+    let found: serde_json::Value = serde_json::from_slice(&printed).unwrap_or_default();
+    let unpacked = || {
+        let archive = found["Zip"].as_str()?.strip_suffix(".zip")?;
+        Some(archive.replacen("/cache/download/", "/", 1).replacen("/@v/", "@", 1))
+    };
+    let folder = found["Dir"].as_str().map(str::to_owned).or_else(unpacked).map(PathBuf::from);
+    folder
+        .filter(|it| it.is_dir())
+        .with_context(|| format!("Go has no {release}: {}", found["Error"]))
+}
+
 /// A writable copy of a Go module. `go install` refuses modules that replace others.
 pub struct Module(tempfile::TempDir);
 
 impl Module {
     pub fn copy(name: &str, version: &str) -> anyhow::Result<Self> {
-        require(name)?;
+        let source = files(name, version)?.join(".");
         let module = Self(tempfile::tempdir_in(kogge_testkit::cache::root())?);
-        let release = format!("{name}@{version}");
-        let found = run::output(&mut module.go(&["mod", "download", "-json", &release]))?;
-        let found: serde_json::Value = serde_json::from_str(&found)?;
-        let source = found["Dir"].as_str().with_context(|| format!("Go has no {release}"))?;
-        run::checked(run::command("cp", &["-R", &format!("{source}/.")]).arg(module.0.path()))?;
+        run::checked(run::command("cp", &["-R"]).arg(source).arg(module.0.path()))?;
         run::checked(run::command("chmod", &["-R", "u+w"]).arg(module.0.path()))?;
         Ok(module)
     }

@@ -6,6 +6,7 @@ mod cluster_api;
 mod conformance;
 mod ginkgo;
 mod grpc;
+mod inputs;
 mod karmada;
 mod traffic;
 
@@ -61,6 +62,12 @@ enum Judge {
         #[arg(long, value_name = "N", default_value_t = 10_000)]
         edits: u64,
     },
+    /// Other people's files: CRDs against kube-apiserver, charts against plain Helm, and Flux's fields. Needs Go
+    Inputs {
+        /// The number of ConfigMaps with generated YAML
+        #[arg(long, value_name = "N", default_value_t = 500)]
+        objects: u64,
+    },
     /// Karmada's own end-to-end suite and scripts, on simulated clusters. Needs Go
     Karmada(ginkgo::Args),
     /// Kubernetes' conformance tests that need no kubelet, against a hub. Needs Go
@@ -92,6 +99,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Judge::Services => return services(),
         Judge::Alertmanager => return alertmanager::run(),
         Judge::Api { edits } => return api(*edits),
+        Judge::Inputs { objects } => return inputs::run(*objects),
         Judge::Karmada(args) => return karmada::run(args),
         Judge::Conformance(args) => return conformance::run(args),
         Judge::Clouds => return clouds::run(),

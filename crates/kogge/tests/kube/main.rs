@@ -14,6 +14,7 @@ mod bootstrapped;
 mod control_plane;
 mod examples;
 mod fleet;
+mod inputs;
 mod install;
 mod join;
 mod karmada;

@@ -7,7 +7,7 @@
 mod additions;
 mod cases;
 mod edits;
-mod server;
+pub mod server;
 mod webhook;
 
 use std::collections::BTreeSet;
@@ -25,14 +25,14 @@ const PAGE: &str = include_str!("../../../../../docs/reference/api.md");
 const PLUGINS: &str = "--disable-admission-plugins=ServiceAccount,Priority,DefaultTolerationSeconds,RuntimeClass,\
                        StorageObjectInUseProtection,TaintNodesByCondition";
 
-struct Pair {
-    hub: Server,
-    real: Server,
+pub struct Pair {
+    pub hub: Server,
+    pub real: Server,
     _processes: (Hub, Cluster),
 }
 
 impl Pair {
-    async fn or_skip() -> Option<Self> {
+    pub async fn or_skip() -> Option<Self> {
         let options = Options {
             apiserver: vec![PLUGINS.to_owned()],
             runs_controllers: false,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
-use kogge_api::{condition, reason};
+use kogge_api::{condition, flux::INSTANCE_OF, reason};
 use kogge_engine::{bindings, cache::Cache};
 use kogge_flux_core::{
     context::{Context, InRollout},
@@ -156,7 +156,12 @@ impl Parents {
                         "an override gives the release on {name} another name or namespace"
                     ));
                 }
-                Ok(own) => drop(survey.instances.insert(name.clone(), [plain, own])),
+                Ok(own) => {
+                    // Without this mark, a render would not get the inputs that the parent names.
+                    let mark = own["metadata"]["annotations"][INSTANCE_OF].clone();
+                    plain["metadata"]["annotations"][INSTANCE_OF] = mark;
+                    survey.instances.insert(name.clone(), [plain, own]);
+                }
                 Err(why) => survey.obstacles.push(format!("on {name}: {why}")),
             }
         }

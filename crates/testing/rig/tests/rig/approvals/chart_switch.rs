@@ -1,6 +1,7 @@
 //! A running HelmRelease passes from templates to instances. These tests run the binary and Helm.
 
 use kogge_api::rollout::RolloutRequest::Approve;
+use kogge_rig::instances::{config_map, secret};
 use serde_json::json;
 
 use super::{
@@ -217,4 +218,23 @@ fn previews_compare_the_objects_of_the_release_from_before_the_switch() {
     let undo = preview("undo");
     assert!(undo.contains("create persistentvolumeclaim/scratch"), "{undo}");
     assert!(undo.contains(r#""web:2" -> "web:1""#), "{undo}");
+}
+
+#[test]
+fn values_from_a_secret_and_a_config_map_do_not_stop_the_switch() {
+    let Some(fleet) = Fleet::with_or_skip(Way::Templates, "", PASSWORDS) else { return };
+    fleet.hub.apply(
+        secret("kogge-system", "values", "s3cret") + &config_map("kogge-system", "values", 1),
+    );
+    let from = |kind, path| json!({"kind": kind, "name": "values", "valuesKey": "value", "targetPath": path});
+    fleet.hub.patch(
+        RELEASE,
+        json!({"spec": {"valuesFrom": [from("Secret", "a"), from("ConfigMap", "b")]}}),
+    );
+    fleet.shows_release("upgrade succeeded");
+    fleet.add_stages("");
+    let before = fleet.uids("jobs");
+    let printed = fleet.hub.kogge(SWITCH).ok();
+    assert!(!printed.contains("Hooks that will run"), "{printed}");
+    assert_eq!(fleet.uids("jobs"), before);
 }

@@ -21,7 +21,7 @@ use kogge_flux_sources::{
 };
 
 pub use self::{generator::GeneratorController, notification::Webhooks};
-pub use kogge_flux_core::destination::sharing::values_of;
+pub use kogge_flux_core::destination::inputs::inputs_on;
 pub use kogge_flux_core::{
     artifacts::git::Git,
     context::{

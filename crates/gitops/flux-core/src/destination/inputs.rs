@@ -37,6 +37,12 @@ pub fn on_hub(reader: &ObjectMeta, key: &ObjectKey) -> [ObjectKey; 2] {
     [ObjectKey::new(&key.group, &key.kind, home, &key.name), key.clone()]
 }
 
+/// The ConfigMaps and Secrets with the values and variables of a parent's instance on a cluster, and of all that it
+/// has written.
+pub fn inputs_on(cache: &Cache, parent: &ObjectKey, cluster: &str) -> Vec<ObjectKey> {
+    stages::instances_on(cache, parent, cluster).iter().flat_map(sharing::values_of).collect()
+}
+
 /// The time until an instance should look again, if its next revision brings values or variables that the agent has
 /// yet to apply. A run before that would pair the files of one revision with the values of another.
 pub fn await_arrival(hub: &Context, reader: &Value) -> Option<Duration> {

@@ -37,7 +37,7 @@ use kogge_api::{
 use kogge_flux_core::{
     artifacts::git::Git,
     context::{Context, Versions},
-    destination::Place,
+    destination::{Place, inputs::inputs_on},
     parents::is_parent,
 };
 use kogge_flux_instances::is_taken_over;
@@ -142,14 +142,16 @@ impl Preview {
         for cluster in &clusters {
             let present = before.remove(cluster).unwrap_or_default();
             let mut planned = after.remove(cluster).unwrap_or_default();
-            let has_same_inputs = |root: &Value| {
-                let [old, new] =
-                    sides.each_ref().map(|it| it.input_hashes(root, &Expanded::default()));
-                old == new
+            let has_same_inputs = |root: &Owner| {
+                let hubs = sides.each_ref().map(|it| &*it.hub);
+                inputs_on(&hubs[0].cache, &root.origin.root, cluster).iter().all(|key| {
+                    let [old, new] = hubs.map(|hub| hub.fleet.staged_template(key, cluster));
+                    old == new
+                })
             };
             if versions == Versions::Staged
                 && manifests(&present).eq(manifests(&planned))
-                && manifests(&planned).all(has_same_inputs)
+                && planned.values().all(has_same_inputs)
             {
                 continue;
             }

@@ -11,10 +11,7 @@ use kogge_flux_core::{
 };
 use kogge_flux_releases::{helm_chart, source_of};
 use kogge_flux_sources::source;
-use kogge_model::{
-    ObjectKey, object,
-    secrets::{holds_secrets, is_secret},
-};
+use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_release::{helm::Template, values};
 use kogge_sync::canonical;
 use serde::Deserialize as _;
@@ -39,7 +36,7 @@ pub(super) struct Input {
     pub source_object: Value,
     /// No value from a Secret or from a cluster is missing.
     pub is_whole: bool,
-    /// Changes with each Secret in `valuesFrom`, whose values the template lacks.
+    /// Changes with each object in `valuesFrom` whose values the template lacks, such as a Secret.
     pub secrets: Vec<String>,
     pub hash: String,
 }
@@ -98,8 +95,7 @@ pub(super) fn input(
         from.optional = from.optional || is_missing;
     }
     let values = values::compose(&release, |it| readable(&it.kind, &it.name))?.values;
-    let hashes = side.input_hashes(manifest, expanded).into_iter();
-    let secrets: Vec<_> = hashes.filter(|(key, _)| is_secret(key)).map(|(_, it)| it).collect();
+    let secrets: Vec<_> = side.hidden_inputs(manifest, expanded).into_values().collect();
     let source_object = find(&source).unwrap_or_default();
     if release.spec.chart.is_some() {
         cloud::check_chooser(hub, &source_object, manifest)?;

@@ -2,7 +2,6 @@
 
 use kogge_api::flux::{HelmRelease, InstanceStage};
 use kogge_flux_kustomizations::Obstacle;
-use kogge_model::secrets::is_secret;
 use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -16,12 +15,11 @@ pub(super) fn hidden_values(
     both: &[Expanded; 2],
 ) -> Option<Obstacle> {
     let owner = owner?;
-    let [old, new] = [0, 1].map(|at| sides[at].input_hashes(owner, &both[at]));
-    let (changed, _) =
-        old.iter().find(|(key, hash)| is_secret(key) && new.get(key) != Some(hash))?;
+    let [old, new] = [0, 1].map(|at| sides[at].hidden_inputs(owner, &both[at]));
+    let (changed, _) = old.iter().find(|(key, hash)| new.get(key) != Some(hash))?;
     Some(Obstacle::Waits(format!(
-        "not fully planned: its values from Secret {} change, so any of its objects may change or be deleted",
-        changed.name
+        "not fully planned: its values from {} {} change, so any of its objects may change or be deleted",
+        changed.kind, changed.name
     )))
 }
 

@@ -17,7 +17,10 @@ use kogge_flux_core::{
 use kogge_flux_instances::Parents;
 use kogge_flux_kustomizations::{KustomizationController, Obstacle};
 use kogge_flux_sources::{charts::Charts, source};
-use kogge_model::{ObjectKey, object, secrets::holds_secrets};
+use kogge_model::{
+    ObjectKey, object,
+    secrets::{holds_secrets, is_secret},
+};
 use kogge_sync::canonical;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -182,23 +185,37 @@ impl Side {
         self.kustomizations.preview(&instance, &|key| self.input(manifest, key, all)).await
     }
 
-    /// A ConfigMap or a Secret of a reader, from Git or else from the hub.
+    /// A ConfigMap or a Secret of a reader: from Git, or as a policy places it on the cluster, or else from the hub.
     pub fn input(&self, reader: &Value, key: &ObjectKey, all: &Expanded) -> Option<Value> {
-        let writers = all.owners.get(&ObjectKey::of(reader)).map(|it| &it.writers);
-        let root = writers.and_then(|it| all.get(it.first()?));
+        let owner = all.owners.get(&ObjectKey::of(reader));
+        let root = owner.and_then(|it| all.get(it.writers.first()?));
         let on_hub = || {
-            let copy = sharing::from_hub(&self.hub, reader, root, key).ok()??;
-            let instance = Instance::of(reader).filter(|_| self.inputs == Versions::Staged);
-            let staged = instance.and_then(|it| self.hub.fleet.staged_template(key, it.cluster));
-            Some(staged.unwrap_or_else(|| copy.value()))
+            let shared = sharing::from_hub(&self.hub, reader, root, key).ok().flatten();
+            // The cluster may refuse the reader an object of another namespace, so a plan must not print that.
+            let is_own = owner.is_some_and(|it| it.origin.root.namespace == key.namespace);
+            let placed = self.placed(reader, key).filter(|_| is_own || shared.is_some());
+            placed.or_else(|| Some(shared?.value()))
         };
         all.get(key).cloned().or_else(on_hub)
     }
 
-    /// A hash of the content of each object with a reader's values or variables. A plan must not print it.
-    pub fn input_hashes(&self, reader: &Value, all: &Expanded) -> BTreeMap<ObjectKey, String> {
+    fn placed(&self, reader: &Value, key: &ObjectKey) -> Option<Value> {
+        let cluster = Instance::of(reader)?.cluster;
+        if self.inputs == Versions::Staged {
+            return self.hub.fleet.staged_template(key, cluster);
+        }
+        let is_placed =
+            self.hub.cache.binding(key)?.spec.clusters.iter().any(|it| it.name == cluster);
+        self.hub.cache.value(key).filter(|_| is_placed)
+    }
+
+    /// A hash for each object with a reader's values or variables that no render reads. A plan must not print it.
+    pub fn hidden_inputs(&self, reader: &Value, all: &Expanded) -> BTreeMap<ObjectKey, String> {
         let with_hash = |key: ObjectKey| {
-            let found = self.input(reader, &key, all)?;
+            let found = match self.input(reader, &key, all) {
+                Some(found) => Some(found).filter(|_| is_secret(&key))?,
+                None => self.placed(reader, &key)?,
+            };
             let content = json!([found["data"], found["stringData"]]);
             Some((key, canonical::hash(&canonical::bytes(&content))))
         };

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_flux::values_of;
+use kogge_flux::inputs_on;
 use kogge_model::ObjectKey;
 use kogge_state::{
     HubState,
@@ -37,12 +37,14 @@ impl Waiting {
         let (own, others): (Vec<_>, Vec<_>) =
             rollouts.iter().partition(|it| asked.contains(&it.key));
         let own: BTreeSet<&ObjectKey> = own.iter().flat_map(|it| it.objects()).collect();
+        let clusters = live.policies.clusters();
         let reads_own = |key: &ObjectKey| {
-            let parent = hub.cache.get(key).filter(|_| is_parent_kind(&key.group, &key.kind));
-            parent.is_some_and(|it| values_of(&it.value()).iter().any(|input| own.contains(input)))
+            let mut inputs = clusters.iter().flat_map(|it| inputs_on(&hub.cache, key, &it.name));
+            is_parent_kind(&key.group, &key.kind) && inputs.any(|it| own.contains(&it))
         };
         let others = others.iter().filter(|it| !it.is_for_windows()).flat_map(|it| it.objects());
-        let foreign = others.filter(|it| !own.contains(it) && !reads_own(it)).cloned().collect();
+        let mut foreign: BTreeSet<ObjectKey> = others.cloned().collect();
+        foreign.retain(|it| !own.contains(it) && !reads_own(it));
         Self { unchanged: None, foreign }
     }
 

@@ -1,13 +1,22 @@
 //! Instances of a chart whose `valuesFrom` a policy places under stages. These tests run the binary and Helm.
 
 use kogge_api::rollout::RolloutRequest::Approve;
-use kogge_rig::instances::policy;
+use kogge_rig::instances::{kustomization, policy};
 
 use super::{WAITS, ask, charts::Fleet};
 use crate::going_back::Way;
 
 const STAGES: &str = "stagedrollout values";
 const RELEASES: &str = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease}";
+
+fn release(kind: &str, more: &str) -> String {
+    format!(
+            "{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: second, namespace: default}},
+              spec: {{interval: 1h, targetNamespace: second, install: {{createNamespace: true}},
+                valuesFrom: [{{kind: {kind}, name: values}}], {more}
+                chart: {{spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: shop, namespace: kogge-system}}}}}}}}}}",
+        )
+}
 
 impl Fleet {
     /// `metadata` has further fields of the ConfigMap's metadata.
@@ -22,12 +31,7 @@ impl Fleet {
     fn add_release(&self, kind: &str, more: &str) {
         self.host.cluster(1).shows(format!("get {kind}"), "values");
         self.hub.apply(policy("second", "", ""));
-        self.hub.apply(format!(
-            "{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: second, namespace: default}},
-              spec: {{interval: 1h, targetNamespace: second, install: {{createNamespace: true}},
-                valuesFrom: [{{kind: {kind}, name: values}}], {more}
-                chart: {{spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: shop, namespace: kogge-system}}}}}}}}}}",
-        ));
+        self.hub.apply(release(kind, more));
         self.hub.shows("get helmrelease second", "True");
     }
 
@@ -106,4 +110,24 @@ fn previews_of_a_changed_secret_name_the_hooks_and_their_own_limit() {
         assert!(text.contains("job.batch/pre-upgrade-") && !text.contains("s3cret"), "{text}");
         assert!(text.contains("its values from Secret values change"), "{text}");
     }
+}
+
+#[test]
+fn preview_follows_the_values_of_a_release_that_a_kustomization_writes() {
+    let Some(fleet) = Fleet::or_skip(Way::Instances, "") else { return };
+    fleet.set_values("old", "");
+    fleet.host.cluster(1).shows("get configmaps", "values");
+    let id = fleet.repository.commit(&[("root/release.yaml", release("ConfigMap", ""))]);
+    fleet.hub.shows("get gitrepository shop -n kogge-system", &id);
+    let root = kustomization("root", "shop, namespace: kogge-system", "root", "");
+    fleet.hub.apply(policy("root", "", "") + &root.replacen("kogge-system", "default", 1));
+    fleet.hub.shows("get helmreleases", "second.member2");
+    fleet.hub.shows("get helmrelease second.member2", "True");
+    let roots = "{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization}";
+    fleet.stage_values(roots, "{name: production, approval: true}");
+    fleet.set_values("new", "");
+    fleet.reports_values(WAITS);
+    let approval = fleet.hub.kogge("rollout approve values --dry-run").ok();
+    assert!(approval.contains(r#""web:old" -> "web:new""#), "{approval}");
+    assert!(approval.contains("job.batch/pre-upgrade-new"), "{approval}");
 }

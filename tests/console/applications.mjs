@@ -95,8 +95,10 @@ test("the page and kogge why show where a name points", async () => {
       `--context ${cluster} patch service payments -n payments ${flags}-p ${JSON.stringify(change)}`,
     );
   const metadata = { annotations: { "kogge.dev/dns-names": "pay.example.com" } };
+  // With a class, the simulator gives the Service no address.
+  const spec = { type: "LoadBalancer", loadBalancerClass: "example.com/by-hand" };
   for (const cluster of ["member2", "member4"]) {
-    await patch(cluster, { metadata, spec: { type: "LoadBalancer" } }, "--field-manager=cloud ");
+    await patch(cluster, { metadata, spec }, "--field-manager=cloud ");
   }
   const status = { loadBalancer: { ingress: [{ ip: "192.0.2.2" }] } };
   await patch("member2", { status }, "--subresource=status ");

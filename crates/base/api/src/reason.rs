@@ -12,6 +12,8 @@ pub const CLUSTER_BACK: &str = "ClusterBack";
 pub const CONNECTING: &str = "Connecting";
 pub const THROUGH_MEMBER: &str = "ThroughMember";
 pub const SEEN_BY_OTHERS: &str = "SeenByOthers";
+/// A cluster is not dead, since its agent's pod runs although its API server does not answer.
+pub const AGENT_LIVES: &str = "AgentLives";
 pub const HUB_CUT_OFF: &str = "HubCutOff";
 pub const BAD_CREDENTIALS: &str = "BadCredentials";
 pub const NO_CREDENTIALS: &str = "NoCredentials";
@@ -59,6 +61,7 @@ pub const ABOVE_MAX_AVAILABLE: &str = "AboveMaxAvailable";
 pub const MIN_AVAILABLE_NOT_REACHED: &str = "MinAvailableNotReached";
 pub const EVICTION_REFUSED: &str = "EvictionRefused";
 pub const INVALID_SPEC: &str = "InvalidSpec";
+pub const LONE_POD: &str = "LonePod";
 pub const NODE_LOST: &str = "NodeLost";
 pub const OVERLAP: &str = "Overlap";
 pub const SCALING_FAILED: &str = "ScalingFailed";

@@ -10,6 +10,7 @@ use crate::{
     json::{self, text},
     labels_of, object,
     pod_spec::requests_of,
+    well_known::RELEASED_AT,
 };
 
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
@@ -77,6 +78,9 @@ pub struct Pod {
     pub created: Timestamp,
     /// `metadata.deletionTimestamp`: the end of the grace period.
     pub deleted_at: Option<Timestamp>,
+    /// The time since which the pod's Deployment controls it in place of its ReplicaSet, because the
+    /// node autoscaler has asked for a successor.
+    pub released_at: Option<Timestamp>,
     /// The scheduler has found no node for the pod.
     pub unschedulable: bool,
     /// `status.nominatedNodeName`: the node on which the pod preempts others.
@@ -117,12 +121,16 @@ impl Pod {
         let name = |value: &Value| value.as_str().filter(|it| !it.is_empty()).map(str::to_owned);
         let created = json::time(&meta["creationTimestamp"]).unwrap_or_default();
         let scheduled = object::condition(pod, "PodScheduled");
+        let owner = owner_of(meta);
+        let is_of_deployment = owner.as_ref().is_some_and(|it| it.kind == "Deployment");
+        let released_at =
+            json::time(&meta["annotations"][RELEASED_AT]).filter(|_| is_of_deployment);
         Self {
             namespace: text(&meta["namespace"]).to_owned(),
             name: text(&meta["name"]).to_owned(),
             uid: text(&meta["uid"]).to_owned(),
             labels,
-            owner: owner_of(meta),
+            owner,
             spec: Arc::new(spec),
             priority: json::count(&pod["spec"]["priority"]),
             phase: match pod["status"]["phase"].as_str() {
@@ -134,6 +142,7 @@ impl Pod {
             ready: object::is_ready(pod),
             created,
             deleted_at: json::time(&meta["deletionTimestamp"]),
+            released_at,
             unschedulable: scheduled
                 .is_some_and(|it| it["status"] == "False" && it["reason"] == "Unschedulable"),
             nominated: name(&pod["status"]["nominatedNodeName"]),
@@ -149,6 +158,14 @@ impl Pod {
     /// Whether a DaemonSet created it.
     pub fn daemon(&self) -> bool {
         self.owner.as_ref().is_some_and(|o| o.kind == "DaemonSet")
+    }
+
+    /// Returns the kind and the name of the pod's controller, or of the Deployment of that. A pod
+    /// without a controller is its own workload.
+    pub fn workload(&self) -> (&str, &str) {
+        let Some(owner) = &self.owner else { return ("Pod", &self.name) };
+        let hash = self.labels.get("pod-template-hash").map(String::as_str);
+        object::workload_of(&owner.kind, &owner.name, hash)
     }
 
     /// Whether the pod has a deletion timestamp.

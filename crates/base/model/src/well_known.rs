@@ -19,6 +19,8 @@ pub const MANAGED_LABEL: &str = "kogge.dev/managed";
 pub const NODE_GROUP_LABEL: &str = "kogge.dev/node-group";
 /// Marks the node that a smaller node group removes.
 pub const DELETE_NODE: &str = "kogge.dev/delete";
+/// The time at which the node autoscaler has released a pod from its ReplicaSet.
+pub const RELEASED_AT: &str = "kogge.dev/released-at";
 /// The group of clusters that a binding uses.
 pub const AFFINITY_NAME: &str = "kogge.dev/affinity-name";
 pub const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";

@@ -9,7 +9,7 @@ use kogge_api::{
 use kogge_model::Resources;
 
 use crate::{
-    down::scale_down,
+    down::{return_pods, scale_down},
     input::{Broken, Budgets, Group, Observed, Spec},
     memory::{GroupMemory, NodeMemory, Timers},
     plan::{Effect, Plan, has_unneeded_taint, takes_any_pod},
@@ -25,6 +25,7 @@ pub fn decide(observed: &Observed) -> Plan {
         observed.autoscalers.iter().partition(|(_, spec)| spec.only_reports);
     let groups: Vec<&Group> = observed.objects.groups.values().flatten().collect();
     let mut round = run(observed, &scaling, &groups, observed.memory.timers.clone());
+    return_pods(&mut round);
     let mut plan = Plan::default();
     let effects = std::mem::take(&mut round.effects).into_iter();
     plan.effects = effects.map(|effect| (author(&round, &effect), effect)).collect();
@@ -55,7 +56,9 @@ fn author(round: &Round<'_>, effect: &Effect) -> Option<String> {
         | Effect::Cordon { node, .. }
         | Effect::Uncordon { node, .. }
         | Effect::Taint { node, .. } => of_node(node),
-        Effect::Evict(pod) => of_node(pod.node.as_ref()?),
+        Effect::Evict(pod) | Effect::Release { pod, .. } | Effect::Return(pod) => {
+            of_node(pod.node.as_ref()?)
+        }
     };
     Some(round.autoscalers[owner?].name.to_owned())
 }

@@ -2,6 +2,7 @@
 //!
 //! The rules are in docs/internals/autoscaling.md. Reading order: `input`, `memory` and `plan` (the
 //! data), `survey` (the state of nodes and groups), `up` with `pack`, `down`, `decide`.
+//! `ownership` has the patches that take a pod from its ReplicaSet, and return it.
 //! `spending` and `fleet` have the rules of a whole fleet, and `others` reads other autoscalers.
 //!
 //! ```
@@ -15,6 +16,7 @@ pub mod fleet;
 mod input;
 mod memory;
 pub mod others;
+pub mod ownership;
 mod pack;
 mod plan;
 mod report_mode;

@@ -10,7 +10,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::nodes::{Grant, NodeChange};
-use kogge_model::{Labels, Node, backoff::Backoff};
+use kogge_model::{Labels, Node, Pod, backoff::Backoff};
 use kogge_scheduling::VolumeLimits;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,9 @@ use serde::{Deserialize, Serialize};
 /// cluster-autoscaler's.
 const PAUSES: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins(30));
 pub(crate) const FORGET_TIME: SignedDuration = SignedDuration::from_hours(3);
+
+/// The time after which a lone pod gets another successor if its last one has failed.
+const RETRY_TIME: SignedDuration = SignedDuration::from_hours(6);
 
 /// The number of added and removed nodes that an autoscaler can explain.
 const MAX_CHANGES: usize = 200;
@@ -92,15 +95,28 @@ pub(crate) struct NodeMemory {
     pub replaceable_since: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drain: Option<Drain>,
+    /// By the uid of a lone pod.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_starts: BTreeMap<String, FailedStart>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pause: Option<Pause>,
+}
+
+/// A failed attempt to start the successor of a lone pod.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct FailedStart {
+    pub until: Timestamp,
+    pub cause: String,
+    /// The successor existed and did not serve, so the workload might not survive an eviction.
+    pub was_unready: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Drain {
     pub since: Timestamp,
-    /// The time at which the last pod left, or `since`.
+    /// The time at which the last pod left or was released, or `since`.
     pub progress: Timestamp,
     /// The number of pods that have to leave.
     pub pods: usize,
@@ -177,6 +193,20 @@ impl Memory {
     pub fn pause_group(&mut self, group: &str, now: Timestamp, error: &str) {
         let memory = self.timers.groups.entry(group.to_owned()).or_default();
         Pause::begin(&mut memory.pause, now, format!("has refused a request ({error})"));
+    }
+
+    /// Records that the API server has refused to release a pod, so that its drain does not wait.
+    pub fn refuse_release(&mut self, pod: &Pod, now: Timestamp, error: &str) {
+        if let Some(node) = pod.node.as_ref().and_then(|name| self.timers.nodes.get_mut(name)) {
+            let cause = format!("kogge could not start a second pod ({error})");
+            node.failed_starts.insert(pod.uid.clone(), FailedStart::new(now, cause, false));
+        }
+    }
+}
+
+impl FailedStart {
+    pub fn new(now: Timestamp, cause: String, was_unready: bool) -> Self {
+        Self { until: now + RETRY_TIME, cause, was_unready }
     }
 }
 

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::nodes::{Decisions, FreeCapacity, Savings, Usage};
+use jiff::Timestamp;
+use kogge_api::nodes::{Decisions, FreeCapacity, KeptNodes, Savings, Usage};
 use kogge_model::{Node, Phase, Pod, PodSpec};
 
 use crate::memory::Memory;
@@ -54,6 +55,10 @@ pub enum Effect {
     Taint { node: String, is_unneeded: bool },
     /// Request the eviction of a pod. A disruption budget may refuse it for now.
     Evict(Arc<Pod>),
+    /// Hand a pod from its ReplicaSet to the Deployment with this uid, so that a successor starts.
+    Release { pod: Arc<Pod>, deployment: String, at: Timestamp },
+    /// Return a released pod to its ReplicaSet, which then deletes its surplus pod.
+    Return(Arc<Pod>),
 }
 
 /// The result for one autoscaler.
@@ -69,6 +74,7 @@ pub struct Outcome {
     pub growth: Vec<FreeCapacity>,
     pub usage: Option<Usage>,
     pub savings: Option<Savings>,
+    pub kept_for_lone_pods: Option<KeptNodes>,
 }
 
 /// Node counts. The new count is `current + up - down`.

@@ -109,6 +109,6 @@ pub(crate) fn summarise(
 }
 
 /// Writes millionths with two decimals, or with as many as a small amount needs.
-fn money(millionths: u64) -> String {
+pub(crate) fn money(millionths: u64) -> String {
     decimal(if millionths < 1_000_000 { millionths } else { millionths - millionths % 10_000 })
 }

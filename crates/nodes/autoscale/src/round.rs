@@ -8,7 +8,7 @@ use kogge_model::{Node, Pod};
 use kogge_scheduling::{ClassId, Prepared, Snapshot, VolumeLimits};
 
 use crate::{
-    input::{Group, Observed, Spec},
+    input::{Group, Observed, Spec, Workloads},
     memory::{AutoscalerMemory, GroupMemory, NodeMemory, Pause},
     plan::{Effect, Move, Outcome, Verdict, takes_any_pod},
 };
@@ -24,6 +24,7 @@ pub(crate) struct Round<'a> {
     pub machines: Vec<Machine<'a>>,
     pub supplies: Vec<Supply<'a>>,
     pub snapshot: Snapshot,
+    pub workloads: Workloads<'a>,
     /// The labels by which volumes name a zone.
     pub zone_labels: BTreeSet<&'a str>,
     /// The class of each pod.

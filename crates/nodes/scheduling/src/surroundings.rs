@@ -87,6 +87,11 @@ impl Surroundings {
         self.limits.get(node).cloned()
     }
 
+    /// Whether pods on several nodes may mount this claim at the same time.
+    pub fn is_shared(&self, namespace: &str, claim: &str) -> bool {
+        self.storage.claims.get(&format!("{namespace}/{claim}")).is_some_and(Claim::is_shared)
+    }
+
     /// Returns one pod of each DaemonSet, without a node.
     pub fn daemons(&self) -> impl Iterator<Item = &Arc<Pod>> {
         self.daemons.values()

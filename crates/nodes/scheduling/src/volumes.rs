@@ -100,6 +100,10 @@ impl Claim {
             selected_node: object::annotation(claim, SELECTED_NODE).map(str::to_owned),
         }
     }
+
+    pub fn is_shared(&self) -> bool {
+        self.modes == ["ReadOnlyMany"] || self.modes.iter().any(|mode| mode == "ReadWriteMany")
+    }
 }
 
 impl Volume {

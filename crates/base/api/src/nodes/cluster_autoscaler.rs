@@ -67,6 +67,10 @@ pub struct ClusterAutoscalerSpec {
     /// The default is true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skip_nodes_with_system_pods: Option<bool>,
+    /// Whether the only ready pod of a workload stays until its successor is ready, and keeps its
+    /// node if no successor can run beside it. The default is true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protect_lone_pods: Option<bool>,
     /// Keys of further taints that a node has only while it starts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(each("Key of a taint."))]
@@ -145,6 +149,7 @@ impl Default for ClusterAutoscalerSpec {
             replace_underused_nodes: None,
             skip_nodes_with_local_storage: None,
             skip_nodes_with_system_pods: None,
+            protect_lone_pods: None,
             startup_taints: Vec::new(),
             max_node_provision_time: None,
             fleet_budget: None,
@@ -207,6 +212,18 @@ pub struct ClusterNodeCounts {
     pub savings: Option<Savings>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub usage: Option<Usage>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_for_lone_pods: Option<KeptNodes>,
+}
+
+/// Nodes that would be removed if that took no workload offline.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct KeptNodes {
+    /// Number of these nodes.
+    pub nodes: u32,
+    /// Their price for an hour, as a decimal number. A group without a price adds nothing.
+    pub hourly_price: String,
 }
 
 /// Savings that the mode Scale would make. Only the mode Report has them.

@@ -9,7 +9,7 @@ mod share;
 pub use capacity::{FreeCapacity, MAX_WORKLOADS, WorkloadPods};
 pub use cluster_autoscaler::{
     ClusterAutoscaler, ClusterAutoscalerSpec, ClusterAutoscalerStatus, ClusterNodeCounts, Expander,
-    Mode, Savings,
+    KeptNodes, Mode, Savings,
 };
 pub use decisions::{Decisions, NodeChange, NodeDecision, PodDecision};
 pub use node_group::{

@@ -1,10 +1,12 @@
-//! Writes to the cluster: resizes groups, cordons nodes, evicts pods.
+//! Writes to the cluster: resizes groups, cordons nodes, releases and evicts pods.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use kogge_api::{kind::NODE_GROUP, reason};
-use kogge_autoscale::{DRAINING_ANNOTATION, Effect, UNNEEDED_TAINT, WAS_CORDONED, has_to_move};
+use kogge_autoscale::{
+    DRAINING_ANNOTATION, Effect, UNNEEDED_TAINT, WAS_CORDONED, has_to_move, ownership,
+};
 use kogge_client::{Client, Error, Fault};
 use kogge_model::{Pod, Resource, object, well_known::DELETE_NODE};
 use serde_json::{Value, json};
@@ -28,6 +30,8 @@ pub(super) struct Applied {
     pub events: BTreeMap<Option<String>, Vec<AgentEvent>>,
     /// The groups that the API server has refused to enlarge, with its errors.
     pub refused: Vec<(String, String)>,
+    /// The pods that the API server has refused to release, with its errors.
+    pub unreleased: Vec<(Arc<Pod>, String)>,
 }
 
 /// Applies the effects in order, and then the evictions in parallel. The next round decides again
@@ -62,6 +66,11 @@ pub(super) async fn apply(
                 if !(error.is_conflict() || error.is_unreachable()) =>
             {
                 applied.refused.push((group.clone(), error.fault.to_string()));
+            }
+            (Effect::Release { pod, .. }, Err(error))
+                if !(error.is_conflict() || error.is_unreachable()) =>
+            {
+                applied.unreleased.push((pod.clone(), error.fault.to_string()));
             }
             _ => {}
         }
@@ -131,6 +140,10 @@ async fn apply_one(
             patch_node(client, node, marks, *stays_cordoned).await?;
         }
         Effect::Taint { node, is_unneeded } => taint(client, node, *is_unneeded).await?,
+        Effect::Release { pod, deployment, at } => {
+            patch_pod(client, pod, |live| ownership::release(live, deployment, *at)).await?;
+        }
+        Effect::Return(pod) => patch_pod(client, pod, ownership::give_back).await?,
         Effect::Evict(_) => {}
     }
     Ok(None)
@@ -197,7 +210,24 @@ async fn taint(client: &Client, name: &str, is_unneeded: bool) -> Result<(), Err
     ignore_deleted(client.merge(&nodes, "", name, None, &patch).await)
 }
 
-/// A deleted node needs no mark.
+/// Sends the patch that `patch_of` returns for the present version of a pod.
+async fn patch_pod(
+    client: &Client,
+    pod: &Pod,
+    patch_of: impl FnOnce(&Value) -> Option<Value>,
+) -> Result<(), Error> {
+    let pods = Resource::pods();
+    let live = match client.get(&pods, &pod.namespace, &pod.name).await {
+        Ok(live) => live,
+        failed => return ignore_deleted(failed),
+    };
+    let Some(patch) = patch_of(&live).filter(|_| object::uid(&live) == pod.uid) else {
+        return Ok(());
+    };
+    ignore_deleted(client.merge(&pods, &pod.namespace, &pod.name, None, &patch).await)
+}
+
+/// A deleted node or pod needs no mark.
 fn ignore_deleted(result: Result<Value, Error>) -> Result<(), Error> {
     match result {
         Err(error) if !error.is_not_found() => Err(error),

@@ -110,13 +110,13 @@ impl NodeScaler {
                 self.scale().await;
             } else if covered == Some(false) {
                 self.view.set_outlook(Outlook::default());
-                let nodes = self.view.cluster().map(|it| it.0);
-                let Some(nodes) = nodes else {
+                let Some((nodes, pods)) = self.view.cluster() else {
                     tokio::time::sleep(BUSY_INTERVAL).await;
                     continue;
                 };
                 // The rounds take the marks of a deleted autoscaler back.
-                if nodes.into_iter().any(|it| is_marked(&it)) {
+                let has_released = pods.into_iter().any(|it| it.released_at.is_some());
+                if nodes.into_iter().any(|it| is_marked(&it)) || has_released {
                     self.scale().await;
                 }
             }
@@ -245,13 +245,17 @@ impl NodeScaler {
         if is_complete {
             self.stored.save(&self.client, &self.cluster, plan.memory).await;
         }
-        let Applied { mut events, refused } =
+        let Applied { mut events, refused, unreleased } =
             effects::apply(&self.client, &mut self.watched, &plan.effects, &self.meter).await;
         for (group, error) in refused {
             self.stored.change(|memory| memory.pause_group(&group, (self.now)(), &error));
         }
+        for (pod, error) in unreleased {
+            self.stored.change(|memory| memory.refuse_release(&pod, (self.now)(), &error));
+        }
         for (name, mut outcome) in plan.outcomes {
-            let refused = self.watched.refused().chain(self.stored.refused());
+            let protects = specs.get(&name).is_some_and(|it| it.protects_lone_pods);
+            let refused = self.watched.refused(protects).chain(self.stored.refused());
             outcome.reasons.extend(report::rights_missing(refused));
             let mut summary = report::summary(&self.cluster, outcome);
             summary.events.extend(events.remove(&Some(name.clone())).unwrap_or_default());
@@ -261,7 +265,7 @@ impl NodeScaler {
             tracing::warn!(
                 cluster = self.cluster,
                 error = event.message,
-                "could not uncordon a node"
+                "could not take back the marks of a drain"
             );
         }
     }

@@ -126,7 +126,9 @@ fn fault(counts: ClusterNodeCounts, reason: &str, message: String) -> Summary {
 }
 
 pub(super) fn summary(cluster: &str, outcome: Outcome) -> Summary {
-    let Outcome { status, reasons, decisions, unneeded, savings, usage, .. } = outcome;
+    let Outcome {
+        status, reasons, decisions, unneeded, savings, usage, kept_for_lone_pods, ..
+    } = outcome;
     let mut events = Vec::new();
     for (reason, warning) in REPORTED {
         for (_, message) in reasons.iter().filter(|(given, _)| *given == reason) {
@@ -142,7 +144,7 @@ pub(super) fn summary(cluster: &str, outcome: Outcome) -> Summary {
     let (reason, message) =
         events.first().map(|it| (it.reason.clone(), it.message.clone())).unwrap_or_default();
     Summary {
-        counts: ClusterNodeCounts { reason, message, savings, usage, ..counts },
+        counts: ClusterNodeCounts { reason, message, savings, usage, kept_for_lone_pods, ..counts },
         events,
         decisions,
         unneeded,

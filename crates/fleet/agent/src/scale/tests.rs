@@ -46,9 +46,8 @@ async fn node_with_a_pod_that_the_watch_has_missed_stays() {
     }
 }
 
-/// Applies the effects to groups of size 1, on a cluster that refuses every write. Returns the
-/// groups that have refused to grow.
-async fn refused_groups(effects: Vec<Effect>) -> Vec<String> {
+/// Applies the effects to groups of size 1, on a cluster that refuses every request.
+async fn refuse(effects: Vec<Effect>) -> effects::Applied {
     let client = kogge_client::from_service(tower::service_fn(|_| {
         let status = json!({"kind": "Status", "code": 403, "message": "no"}).to_string();
         let body = http_body_util::Full::new(bytes::Bytes::from(status));
@@ -60,9 +59,28 @@ async fn refused_groups(effects: Vec<Effect>) -> Vec<String> {
             "spec": {"desiredSize": 1}}));
     }
     let effects: Vec<_> = effects.into_iter().map(|effect| (None, effect)).collect();
-    let applied =
-        effects::apply(&client, &mut watched, &effects, &Meter::new(Arc::new(NoHub)).0).await;
-    applied.refused.into_iter().map(|(group, _)| group).collect()
+    effects::apply(&client, &mut watched, &effects, &Meter::new(Arc::new(NoHub)).0).await
+}
+
+/// Returns the groups that have refused to grow.
+async fn refused_groups(effects: Vec<Effect>) -> Vec<String> {
+    refuse(effects).await.refused.into_iter().map(|(group, _)| group).collect()
+}
+
+#[tokio::test]
+async fn refused_release_is_reported() {
+    let at = jiff::Timestamp::UNIX_EPOCH;
+    let release = Effect::Release { pod: Arc::default(), deployment: "uid".into(), at };
+    assert_eq!(refuse(vec![release]).await.unreleased.len(), 1);
+}
+
+#[test]
+fn only_the_protection_of_lone_pods_needs_to_watch_deployments() {
+    let mut watched = listed();
+    let deployments = Arc::new(kogge_model::Resource::deployments());
+    watched.update("eu", (deployments, broken(Fault::Forbidden("no".into()))));
+    assert_eq!(watched.refused(true).collect::<Vec<_>>(), ["watch deployments"]);
+    assert_eq!(watched.refused(false).count(), 0);
 }
 
 #[tokio::test]
@@ -94,7 +112,7 @@ fn outdated_list_stops_the_rounds_and_a_refused_one_is_reported() {
     assert!(watched.objects().is_none());
     watched.update("eu", (budgets, broken(Fault::Forbidden("no".into()))));
     assert!(watched.objects().is_some() && watched.groups_refused().is_none());
-    let (_, message) = report::rights_missing(watched.refused()).unwrap();
+    let (_, message) = report::rights_missing(watched.refused(true)).unwrap();
     assert!(message.starts_with("kogge may not watch poddisruptionbudgets: "), "{message}");
 }
 

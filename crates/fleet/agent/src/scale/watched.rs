@@ -1,4 +1,4 @@
-//! The node groups, disruption budgets, volumes and DaemonSets of the cluster.
+//! The node groups, disruption budgets, volumes, quotas, Deployments and DaemonSets of the cluster.
 //!
 //! They are watched only while an autoscaler covers the cluster.
 
@@ -114,10 +114,14 @@ impl Watched {
     }
 
     /// Returns the other rights that are missing.
-    pub fn refused(&self) -> impl Iterator<Item = String> {
-        let groups = NODE_GROUP.resource().plural;
-        let refused =
-            self.listed.iter().filter(move |(plural, error)| error.is_some() && **plural != groups);
+    pub fn refused(&self, protects_lone_pods: bool) -> impl Iterator<Item = String> {
+        let unused = Objects::lone_pod_resources().into_iter().filter(|_| !protects_lone_pods);
+        let ignored: Vec<String> =
+            unused.chain([NODE_GROUP.resource()]).map(|it| it.plural).collect();
+        let refused = self
+            .listed
+            .iter()
+            .filter(move |(plural, error)| error.is_some() && !ignored.contains(plural));
         refused.map(|(plural, _)| format!("watch {plural}"))
     }
 }

@@ -1,29 +1,37 @@
-//! Chooses the pods of a draining node that may be evicted at the same time.
+//! Chooses the pods of a draining node that may be evicted or released at the same time.
 //!
 //! The scheduler does not follow the simulation. It may put a small pod into the only gap that a
 //! large one fits. So pods go together only if each has a place whatever the others take.
 
 use std::collections::BTreeMap;
 
-use kogge_model::Resources;
+use kogge_model::{Pod, Resources};
 
-use super::holds::Candidate;
+use super::{
+    drain::is_new,
+    holds::Candidate,
+    lone::{self, Departure},
+};
 use crate::{
     input::Budgets,
+    plan::Effect,
     round::{LOWEST_PRIORITY, Round},
 };
+
+/// The pods of a batch, each with its effect.
+type Batch = Vec<(usize, Effect)>;
 
 pub(super) fn next<'a>(
     round: &mut Round<'a>,
     candidate: &Candidate,
     destinations: &(impl Iterator<Item = usize> + Clone),
     budgets: &Budgets<'a>,
-) -> Vec<usize> {
+) -> Vec<Effect> {
     let mut largest = Resources::default();
     for number in &candidate.pods {
         largest.raise_to(&round.pod(*number).spec.requests);
     }
-    let mut batch = Vec::<usize>::new();
+    let mut batch = Batch::new();
     let mut fewest = usize::MAX;
     let mut spent: BTreeMap<(&str, &str), i64> = BTreeMap::new();
     for &number in &candidate.pods {
@@ -33,44 +41,93 @@ pub(super) fn next<'a>(
         let mut spent =
             budget.map(|it| (spent.entry((&it.namespace, &it.name)).or_default(), it.allowed));
         if spent.as_ref().is_some_and(|(spent, allowed)| **spent >= *allowed)
-            || batch.iter().any(|other| round.snapshot.interact(class, round.classes[*other]))
+            || batch.iter().any(|(other, _)| round.snapshot.interact(class, round.classes[*other]))
         {
             continue;
         }
-        let (fits, places) = if pod.priority < LOWEST_PRIORITY {
-            (true, usize::MAX)
-        } else {
-            places(round, candidate.at, number, destinations.clone(), &largest)
+        let Some(mut effect) = effect(round, candidate.at, number, &batch, budgets) else {
+            continue;
         };
-        if fits && (batch.is_empty() || batch.len() < fewest.min(places)) {
+        let beside =
+            is_release(&effect).then(|| places(round, number, destinations.clone(), &largest));
+        let mut found = beside.flatten();
+        if !is_release(&effect) || (found.is_none() && lone::has_consent(pod, budgets)) {
+            effect = Effect::Evict(pod.clone());
+            let mark = round.snapshot.mark();
+            round.snapshot.bind(candidate.at, class, -1);
+            found = places(round, number, destinations.clone(), &largest);
+            round.snapshot.revert(mark);
+        }
+        if let Some(places) = found.filter(|it| batch.is_empty() || batch.len() < fewest.min(*it)) {
             fewest = fewest.min(places);
-            batch.push(number);
+            batch.push((number, effect));
             if let Some((spent, _)) = &mut spent {
                 **spent += 1;
             }
         }
     }
-    batch
+    // A successor may fail and end the drain, for which the other pods should not have moved.
+    if batch.iter().any(|(_, effect)| is_release(effect)) {
+        batch.retain(|(_, effect)| is_release(effect));
+    }
+    batch.into_iter().map(|(_, effect)| effect).collect()
 }
 
-/// Returns whether the pod fits elsewhere, and how many pods of the size `largest` fit on its nodes.
+fn is_release(effect: &Effect) -> bool {
+    matches!(effect, Effect::Release { .. })
+}
+
+/// Returns the effect with which a pod joins the batch. `None` if the pod has to wait, because its
+/// workload would have no ready pod.
+fn effect<'a>(
+    round: &Round<'a>,
+    at: usize,
+    number: usize,
+    batch: &Batch,
+    budgets: &Budgets<'a>,
+) -> Option<Effect> {
+    let pod = round.pod(number);
+    let neighbours = || {
+        let all = batch.iter().map(|(other, effect)| (round.pod(*other), effect));
+        all.filter(|(other, _)| other.namespace == pod.namespace)
+    };
+    let is_sibling = |other: &Pod| other.ready && other.workload() == pod.workload();
+    let leaving = neighbours().filter(|(other, _)| is_sibling(other)).count();
+    let replicas = round.workloads.of(pod);
+    if !lone::is_protected(round, at, pod) || replicas.ready > leaving + 1 {
+        return Some(Effect::Evict(pod.clone()));
+    }
+    // The replacement of a sibling is on its way, and will end this pod's time alone.
+    let moved = replicas.youngest_unready.zip(round.machines[at].memory.drain.as_ref());
+    if leaving > 0 || moved.is_some_and(|(created, drain)| is_new(created, drain)) {
+        return None;
+    }
+    match lone::departure(round, at, pod, budgets) {
+        Departure::StartFirst(deployment) => {
+            // A quota is known to admit one further pod, and not two.
+            let has_quota = round.observed.objects.quotas_in(&pod.namespace).next().is_some();
+            let is_next = !has_quota || !neighbours().any(|(_, effect)| is_release(effect));
+            let deployment = deployment.uid.clone();
+            is_next.then(|| Effect::Release { pod: pod.clone(), deployment, at: round.now })
+        }
+        Departure::Evict => Some(Effect::Evict(pod.clone())),
+        Departure::Stay(_) => None,
+    }
+}
+
+/// Returns how many pods of the size `largest` fit on the nodes that suit the pod. `None` if the pod
+/// fits on no node.
 fn places(
-    round: &mut Round<'_>,
-    from: usize,
+    round: &Round<'_>,
     number: usize,
     destinations: impl Iterator<Item = usize>,
     largest: &Resources,
-) -> (bool, usize) {
-    let class = round.classes[number];
-    let mark = round.snapshot.mark();
-    round.snapshot.bind(from, class, -1);
-    let mut fits = false;
-    let mut places = 0_usize;
-    for at in destinations.filter(|at| round.snapshot.fits(class, *at).is_ok()) {
-        let capacity = round.snapshot.node(at).free().capacity_for(largest);
-        fits = true;
-        places = places.saturating_add(usize::try_from(capacity).unwrap_or(0));
+) -> Option<usize> {
+    if round.pod(number).priority < LOWEST_PRIORITY {
+        return Some(usize::MAX);
     }
-    round.snapshot.revert(mark);
-    (fits, places)
+    let class = round.classes[number];
+    let suitable = destinations.filter(|at| round.snapshot.fits(class, *at).is_ok());
+    let capacities = suitable.map(|at| round.snapshot.node(at).free().capacity_for(largest));
+    capacities.map(|it| usize::try_from(it).unwrap_or(0)).reduce(usize::saturating_add)
 }

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use kogge_api::{nodes::NodeChange, reason};
 use kogge_model::Pod;
 
-use super::holds::Candidate;
+use super::{holds::Candidate, released};
 use crate::{
-    input::Observed,
+    input::{Budgets, Observed},
     memory::{Drain, Pause},
     plan::{Effect, has_to_move},
     round::{LOWEST_PRIORITY, Round, Stage},
@@ -44,7 +44,12 @@ pub(super) fn cordon<'a>(round: &mut Round<'a>, at: usize) -> &'a str {
 
 /// Takes the next step for a cordoned node that is still unneeded. Returns whether the drain moves
 /// pods, so that no other one may.
-pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &[usize]) -> bool {
+pub(super) fn advance<'a>(
+    round: &mut Round<'a>,
+    candidate: &Candidate,
+    batch: Vec<Effect>,
+    budgets: &Budgets<'a>,
+) -> bool {
     let at = candidate.at;
     let now = round.now;
     let Some(owner) = round.machines[at].owner else { return false };
@@ -54,12 +59,17 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     let moves_pods = drain.pods > 0 || !drain.owners.is_empty();
     let unsettled = unsettled(round, &drain);
     let (limit, cause) = match (candidate.terminating, unsettled) {
+        // A released pod has shorter limits of its own.
+        (0, _) if !candidate.released.is_empty() => (GRACE_TIME, "a successor did not start"),
         (0, None) => (REFUSED_TIME, "its pods could not be evicted"),
         (0, Some(_)) => (READY_TIME, "the moved pods did not become ready"),
         _ => (GRACE_TIME, "an evicted pod did not end"),
     };
     if !node.unschedulable {
         return give_up(round, at, "somebody has uncordoned it");
+    }
+    if let Err(cause) = released::advance(round, candidate, budgets) {
+        return give_up(round, at, &cause);
     }
     // The scheduler may follow a rule that the simulation lacks, and this node is known to suit.
     if idle >= READY_TIME && unsettled.is_some_and(|it| it.node.is_none()) {
@@ -79,18 +89,17 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     autoscaler.outcome.status.down += 1;
     let has_paused = drain.progress == drain.since || idle >= REPLACE_TIME;
     let is_cordon_seen = now.duration_since(drain.since) >= CORDON_TIME;
-    if drain.pods > 0 {
+    if let Some(pod) = candidate.released.first().map(|number| round.pod(*number)) {
+        let message = format!("pod {}/{} waits for its successor", pod.namespace, pod.name);
+        wait_for_pods(round, at, owner, message);
+    } else if drain.pods > 0 {
         if has_paused && candidate.terminating == 0 && unsettled.is_none_or(|it| it.node.is_some())
         {
-            round
-                .effects
-                .extend(evictions.iter().map(|it| Effect::Evict(round.observed.pods[*it].clone())));
+            round.effects.extend(batch);
         }
     } else if let Some(pod) = unsettled.filter(|_| idle < READY_TIME) {
         let message = format!("pod {}/{} is not ready yet", pod.namespace, pod.name);
-        let (_, explanation) = &mut round.machines[at].decision;
-        *explanation = format!("goes when the moved pods are ready: {message}");
-        round.report(owner, "WaitingForPods", message);
+        wait_for_pods(round, at, owner, message);
     } else if has_paused && is_cordon_seen {
         let cause = cause_of_removal(round, owner, at, moves_pods);
         remove(round, at, candidate.supply, &cause);
@@ -98,16 +107,26 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     moves_pods
 }
 
+fn wait_for_pods(round: &mut Round<'_>, at: usize, owner: usize, message: String) {
+    let (_, explanation) = &mut round.machines[at].decision;
+    *explanation = format!("goes when the moved pods are ready: {message}");
+    round.report(owner, "WaitingForPods", message);
+}
+
 /// Records the progress of a drain.
 fn update(round: &mut Round<'_>, candidate: &Candidate) -> Drain {
     let now = round.now;
-    let pods = candidate.pods.len() + candidate.terminating;
+    let pods = candidate.pods.len() + candidate.released.len() + candidate.terminating;
     let machine = &mut round.machines[candidate.at];
     let is_new = machine.memory.drain.is_none();
     let fresh = || Drain { since: now, progress: now, pods, ..Drain::default() };
     let drain = machine.memory.drain.get_or_insert_with(fresh);
     if pods < drain.pods {
         drain.progress = now;
+    }
+    for number in &candidate.released {
+        drain.progress =
+            drain.progress.max(round.observed.pods[*number].released_at.unwrap_or(now).min(now));
     }
     drain.pods = pods;
     let moving =
@@ -139,6 +158,12 @@ fn waiting(observed: &Observed, drain: &Drain) -> BTreeMap<String, usize> {
     counts
 }
 
+/// Whether a pod was created during the drain. Its time has whole seconds, and comes from another
+/// clock.
+pub(super) fn is_new(created: Timestamp, drain: &Drain) -> bool {
+    created.duration_since(drain.since) >= -CORDON_TIME
+}
+
 /// Returns a replacement of an evicted pod that is not ready, if possible one without a node.
 fn unsettled<'a>(round: &Round<'a>, drain: &Drain) -> Option<&'a Pod> {
     if drain.owners.is_empty() {
@@ -147,8 +172,7 @@ fn unsettled<'a>(round: &Round<'a>, drain: &Drain) -> Option<&'a Pod> {
     // A pod that was waiting before may take the place of the replacement, which then waits instead.
     let waiting = waiting(round.observed, drain);
     let is_unsettled = |pod: &&Pod| {
-        // A creation time has whole seconds, and comes from another clock.
-        let is_new = pod.created.duration_since(drain.since) >= -CORDON_TIME;
+        let is_new = is_new(pod.created, drain);
         let [before, now] =
             [&drain.waited, &waiting].map(|all| all.get(&pod.owner.as_ref()?.uid).copied());
         if pod.node.is_some() { is_new || before.is_some() } else { is_new && before < now }

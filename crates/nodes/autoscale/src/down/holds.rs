@@ -7,6 +7,7 @@ use kogge_api::{nodes::InstanceState, reason};
 use kogge_model::{Eviction, Pod, ResourceName, Resources, well_known::KUBE_SYSTEM};
 use kogge_scheduling::Prepared;
 
+use super::lone::{self, Departure};
 use crate::{
     input::{Budgets, Spec},
     memory::Pause,
@@ -34,11 +35,18 @@ const NODE_ANNOTATIONS: [&str; 3] = [
 pub(super) type Kept = (&'static str, String);
 
 /// A node that may go if its pods fit elsewhere.
+#[derive(Default)]
 pub(super) struct Candidate {
     pub at: usize,
     pub supply: usize,
     /// The pods to evict, the hardest to place first.
     pub pods: Vec<usize>,
+    /// The lone pods among them whose successors start first, each with its consent to an eviction.
+    pub starting_first: Vec<(usize, bool)>,
+    /// The pods that serve until their successors are ready. They need no other place.
+    pub released: Vec<usize>,
+    /// A lone pod keeps the node. The simulation then only shows whether that has a cost.
+    pub lone_pod: Option<Kept>,
     /// The number of pods within their grace period.
     pub terminating: usize,
     /// In percent.
@@ -74,7 +82,7 @@ pub(super) fn examine<'a>(
     })?;
     let reads_budgets =
         !is_rolling || !(machine.is_draining || machine.memory.unneeded_since.is_some());
-    let mut candidate = Candidate { at, supply, pods: Vec::new(), terminating: 0, utilization };
+    let mut candidate = Candidate { at, supply, utilization, ..Candidate::default() };
     for (number, pod) in pods() {
         if let Some(end) = pod.deleted_at {
             candidate.terminating +=
@@ -84,8 +92,16 @@ pub(super) fn examine<'a>(
         if let Some((reason, cause)) = hold(round, spec, pod, budgets, reads_budgets) {
             return Err((reason, format!("pod {}/{} {cause}", pod.namespace, pod.name)));
         }
-        candidate.pods.extend(has_to_move(pod).then_some(number));
+        if pod.released_at.is_some() {
+            require(machine.is_draining, "Needed", || {
+                format!("pod {}/{} returns to its ReplicaSet", pod.namespace, pod.name)
+            })?;
+            candidate.released.push(number);
+        } else if has_to_move(pod) {
+            candidate.pods.push(number);
+        }
     }
+    find_lone_pods(round, &mut candidate, budgets, reads_budgets);
     candidate.pods.sort_by_cached_key(|number| {
         let pod = round.pod(*number);
         let class = round.classes[*number];
@@ -94,6 +110,34 @@ pub(super) fn examine<'a>(
         (Reverse((pod.priority >= LOWEST_PRIORITY, is_picky, size)), class)
     });
     Ok(candidate)
+}
+
+/// Unless the cluster `is_settled`, a running drain may have left a pod alone or have filled a quota
+/// for a while. Each batch checks its pods again.
+fn find_lone_pods<'a>(
+    round: &Round<'a>,
+    candidate: &mut Candidate,
+    budgets: &Budgets<'a>,
+    is_settled: bool,
+) {
+    let at = candidate.at;
+    for &number in &candidate.pods {
+        let pod = round.pod(number);
+        let counts = is_settled || round.machines[at].memory.failed_starts.contains_key(&pod.uid);
+        if !counts || !lone::is_protected(round, at, pod) || round.workloads.of(pod).ready > 1 {
+            continue;
+        }
+        match lone::departure(round, at, pod, budgets) {
+            Departure::StartFirst(_) => {
+                candidate.starting_first.push((number, lone::has_consent(pod, budgets)));
+            }
+            Departure::Evict => {}
+            Departure::Stay(cause) => {
+                candidate.lone_pod = Some(lone::kept(pod, &cause));
+                return;
+            }
+        }
+    }
 }
 
 /// Checks a node that has been unready for too long. Returns its supply.

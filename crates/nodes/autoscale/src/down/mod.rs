@@ -1,11 +1,13 @@
 //! Removes nodes. Empty ones go together, and those with pods one at a time.
 //!
-//! Reading order: `holds` (reasons that need no simulation), `simulate` (places for the pods),
-//! `drain` with `batch`, `replace`, and this file, which orders them.
+//! Reading order: `holds` (reasons that need no simulation) with `lone`, `simulate` (places for the
+//! pods), `drain` with `batch` and `released`, `replace`, and this file, which orders them.
 
 mod batch;
 mod drain;
 mod holds;
+mod lone;
+mod released;
 mod replace;
 mod simulate;
 
@@ -15,6 +17,7 @@ use jiff::SignedDuration;
 use kogge_api::reason;
 use kogge_model::{duration, text};
 
+pub(crate) use self::released::return_pods;
 use self::{
     holds::{Candidate, Kept},
     simulate::Simulation,
@@ -36,7 +39,8 @@ const MAX_TAINTS: usize = 50;
 const UNREADY_TIME: SignedDuration = SignedDuration::from_mins(20);
 
 pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budgets<'a>) {
-    let mut candidates = find_candidates(round, owner, budgets);
+    let (mut held, mut candidates): (Vec<_>, Vec<_>) =
+        find_candidates(round, owner, budgets).into_iter().partition(|it| it.lone_pod.is_some());
     let replaced = round.autoscalers[owner].memory.replacement.as_ref().map(|it| it.node.as_str());
     // The order stays the same from round to round, so that the same nodes remain unneeded.
     candidates.sort_by_cached_key(|candidate| {
@@ -60,13 +64,15 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
     let mut is_rolling = false;
     for candidate in candidates {
         let is_draining = round.machines[candidate.at].is_draining;
-        let evictions = if is_draining && !is_rolling {
+        let batch = if is_draining && !is_rolling && candidate.released.is_empty() {
             batch::next(round, &candidate, &simulation.destinations(), budgets)
         } else {
             Vec::new()
         };
         match simulation.remove(round, &candidate) {
-            Ok(()) if is_draining => is_rolling |= drain::advance(round, &candidate, &evictions),
+            Ok(()) if is_draining => {
+                is_rolling |= drain::advance(round, &candidate, batch, budgets)
+            }
             Ok(()) => unneeded.push(candidate),
             Err(kept) => {
                 let at = candidate.at;
@@ -78,10 +84,38 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
     let due = wait(round, owner, unneeded);
     begin(round, owner, &due, is_rolling);
     replace::replace(round, owner, &mut simulation, &stuck);
+    let is_held = |candidate: &Candidate| {
+        let (reason, _) = round.machines[candidate.at].decision;
+        reason == reason::LONE_POD
+    };
+    held.extend(stuck.into_iter().filter(is_held));
+    count_held(round, owner, simulation, held);
     remove_lost(round, owner);
 }
 
-/// Returns the ready nodes that only a simulation can keep. All others get their decision.
+/// Reports the nodes that stay only for their lone pods. Each other one gets the simulation's reason.
+fn count_held(
+    round: &mut Round<'_>,
+    owner: usize,
+    mut simulation: Simulation,
+    held: Vec<Candidate>,
+) {
+    let mark = round.snapshot.mark();
+    let moves = round.moves.len();
+    let mut supplies = Vec::new();
+    for mut candidate in held {
+        candidate.starting_first.clear();
+        match simulation.remove(round, &candidate) {
+            Ok(()) => supplies.push(candidate.supply),
+            Err(kept) => keep(round, candidate.at, kept),
+        }
+    }
+    round.snapshot.revert(mark);
+    round.moves.truncate(moves);
+    round.autoscalers[owner].outcome.kept_for_lone_pods = lone::cost(round, &supplies);
+}
+
+/// Returns the ready nodes that only a simulation or a lone pod keeps. All others get their decision.
 fn find_candidates<'a>(
     round: &mut Round<'a>,
     owner: usize,
@@ -98,7 +132,12 @@ fn find_candidates<'a>(
             continue;
         }
         match holds::examine(round, at, budgets, is_rolling) {
-            Ok(candidate) => candidates.push(candidate),
+            Ok(candidate) => {
+                if let Some(kept) = &candidate.lone_pod {
+                    keep(round, at, kept.clone());
+                }
+                candidates.push(candidate);
+            }
             Err(kept) => {
                 round.machines[at].memory.replaceable_since = None;
                 keep(round, at, kept);

@@ -6,9 +6,12 @@
 use std::collections::BTreeMap;
 
 use kogge_model::Resources;
-use kogge_scheduling::ClassId;
+use kogge_scheduling::{ClassId, Snapshot};
 
-use super::holds::{Candidate, Kept, at_minimum};
+use super::{
+    holds::{Candidate, Kept, at_minimum},
+    lone,
+};
 use crate::{
     plan::Move,
     round::{LOWEST_PRIORITY, Round, Stage, Supply},
@@ -141,21 +144,8 @@ impl Simulation {
         round.snapshot.set_cordoned(candidate.at, true);
         for pod in pods {
             let class = round.classes[pod];
-            round.snapshot.bind(candidate.at, class, -1);
-            let requests = &round.snapshot.pod(class).spec.requests;
-            let present = self.destinations[self.skipped[&class]..].iter().copied();
-            let present = present.filter(|at| *at != candidate.at && !self.is_removed[*at]);
-            let fits = |at: &usize| {
-                round.snapshot.node(*at).free().covers(requests)
-                    && round.snapshot.fits(class, *at).is_ok()
-            };
-            let Some(to) = present.chain(spare).find(fits) else {
-                round.snapshot.revert(mark);
-                let namespace = &round.pod(pod).namespace;
-                let name = &round.pod(pod).name;
-                let cause = format!("pod {namespace}/{name} fits on no other node");
-                return Err(("NoPlaceToMovePods", cause));
-            };
+            let to = self.unbind(round, candidate, pod, spare);
+            let to = to.inspect_err(|_| round.snapshot.revert(mark))?;
             let before = round.headroom_on(self.owner, to);
             round.snapshot.bind(to, class, 1);
             headroom = headroom.saturating_sub(before - round.headroom_on(self.owner, to));
@@ -174,6 +164,39 @@ impl Simulation {
         self.is_removed[candidate.at] = true;
         self.spare[candidate.supply] -= 1;
         Ok(moves)
+    }
+
+    /// Takes a pod from its node in the snapshot, and returns the node for its replacement.
+    fn unbind(
+        &self,
+        round: &mut Round<'_>,
+        candidate: &Candidate,
+        number: usize,
+        spare: Option<usize>,
+    ) -> Result<usize, Kept> {
+        let class = round.classes[number];
+        let find = |snapshot: &Snapshot| {
+            let requests = &snapshot.pod(class).spec.requests;
+            let present = self.destinations[self.skipped[&class]..].iter().copied();
+            let present = present.filter(|at| *at != candidate.at && !self.is_removed[*at]);
+            present.chain(spare).find(|at| {
+                snapshot.node(*at).free().covers(requests) && snapshot.fits(class, *at).is_ok()
+            })
+        };
+        let first = candidate.starting_first.iter().find(|(pod, _)| *pod == number);
+        let beside = first.and_then(|_| find(&round.snapshot));
+        round.snapshot.bind(candidate.at, class, -1);
+        let pod = round.pod(number);
+        match (beside.or_else(|| find(&round.snapshot)), first) {
+            (Some(_), Some((_, false))) if beside.is_none() => {
+                Err(lone::kept(pod, lone::REPELS_SUCCESSOR))
+            }
+            (Some(to), _) => Ok(to),
+            (None, _) => {
+                let cause = format!("pod {}/{} fits on no other node", pod.namespace, pod.name);
+                Err(("NoPlaceToMovePods", cause))
+            }
+        }
     }
 
     fn skip_full(&mut self, round: &Round<'_>, class: ClassId) {

@@ -141,9 +141,7 @@ type Workload<'a> = (&'a str, &'a str, &'a str);
 
 /// Returns the controller of a pod, or the Deployment of that. A pod without one is its own.
 fn workload(pod: &Pod) -> Workload<'_> {
-    let (kind, name) = pod.owner.as_ref().map_or(("Pod", &*pod.name), |it| (&it.kind, &it.name));
-    let (kind, name) =
-        object::workload_of(kind, name, pod.labels.get("pod-template-hash").map(String::as_str));
+    let (kind, name) = pod.workload();
     (&pod.namespace, kind, name)
 }
 

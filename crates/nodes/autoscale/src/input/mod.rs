@@ -3,12 +3,13 @@
 mod budget;
 mod group;
 mod spec;
+mod workload;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_api::kind::NODE_GROUP;
-use kogge_model::{Node, Pod, Resource, json, object};
+use kogge_model::{Node, Pod, Resource, json, object, quota::Quota};
 use kogge_scheduling::{Surroundings, put};
 use serde_json::Value;
 
@@ -17,10 +18,13 @@ pub(crate) use self::{
     budget::{Budget, Budgets},
     group::{Broken, Group},
     spec::PROVISION_TIME,
+    workload::{Deployment, Workloads},
 };
 use crate::{memory::Memory, others::Others};
 
 const BUDGET: &str = "PodDisruptionBudget";
+const DEPLOYMENT: &str = "Deployment";
+const QUOTA: &str = "ResourceQuota";
 
 #[derive(Debug, Clone, Default)]
 pub struct Observed {
@@ -40,8 +44,10 @@ pub struct Observed {
 #[derive(Debug, Clone, Default)]
 pub struct Objects {
     pub(crate) surroundings: Surroundings,
-    /// By `namespace/name`.
+    /// By `namespace/name`, like the next two.
     pub(crate) budgets: BTreeMap<String, Budget>,
+    deployments: BTreeMap<String, Arc<Deployment>>,
+    quotas: BTreeMap<String, Quota>,
     pub(crate) groups: BTreeMap<String, Result<Group, Broken>>,
 }
 
@@ -49,18 +55,26 @@ impl Objects {
     /// Returns the kinds that [`Self::update`] takes.
     pub fn resources() -> Vec<Resource> {
         let budgets = Resource::new("policy", "v1", BUDGET, "poddisruptionbudgets", true);
-        Surroundings::resources().into_iter().chain([budgets, NODE_GROUP.resource()]).collect()
+        let own = [budgets, NODE_GROUP.resource()].into_iter().chain(Self::lone_pod_resources());
+        Surroundings::resources().into_iter().chain(own).collect()
+    }
+
+    /// Returns the kinds that only the protection of lone pods needs.
+    pub fn lone_pod_resources() -> [Resource; 2] {
+        [Resource::deployments(), Resource::new("", "v1", QUOTA, "resourcequotas", true)]
     }
 
     /// Records an object, or its deletion. Returns whether a field has changed that matters here.
     pub fn update(&mut self, object: &Value, exists: bool) -> bool {
         let name = object::name(object);
         let present = exists.then_some(object);
+        let key = || format!("{}/{name}", object::namespace(object));
         match json::text(&object["kind"]) {
-            BUDGET => {
-                let key = format!("{}/{name}", object::namespace(object));
-                put(&mut self.budgets, key, present.map(Budget::read))
+            BUDGET => put(&mut self.budgets, key(), present.map(Budget::read)),
+            DEPLOYMENT => {
+                put(&mut self.deployments, key(), present.map(|it| Deployment::read(it).into()))
             }
+            QUOTA => put(&mut self.quotas, key(), present.map(Quota::read)),
             kind if kind == NODE_GROUP.name => {
                 put(&mut self.groups, name.to_owned(), present.map(Group::read))
             }
@@ -72,9 +86,22 @@ impl Objects {
     pub fn clear(&mut self, kind: &str) {
         match kind {
             BUDGET => self.budgets.clear(),
+            DEPLOYMENT => self.deployments.clear(),
+            QUOTA => self.quotas.clear(),
             kind if kind == NODE_GROUP.name => self.groups.clear(),
             kind => self.surroundings.clear(kind),
         }
+    }
+
+    /// Returns the Deployment of a pod.
+    pub(crate) fn deployment_of(&self, pod: &Pod) -> Option<&Deployment> {
+        let (DEPLOYMENT, name) = pod.workload() else { return None };
+        self.deployments.get(&format!("{}/{name}", pod.namespace)).map(Arc::as_ref)
+    }
+
+    pub(crate) fn quotas_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Quota> {
+        let from = self.quotas.range(format!("{namespace}/")..).map(|(_, quota)| quota);
+        from.take_while(move |quota| quota.namespace == namespace)
     }
 
     pub fn surroundings(&self) -> &Surroundings {

@@ -30,6 +30,7 @@ pub struct Spec {
     pub(crate) replaces: bool,
     pub(crate) keeps_local_storage: bool,
     pub(crate) keeps_system_pods: bool,
+    pub protects_lone_pods: bool,
     pub(crate) startup_taints: Vec<String>,
     /// The cluster's part of the fleet's budget. It allows nothing until the hub has divided that.
     pub(crate) grant: Option<Grant>,
@@ -76,6 +77,7 @@ impl Spec {
             replaces: spec.replace_underused_nodes.unwrap_or(false),
             keeps_local_storage: spec.skip_nodes_with_local_storage.unwrap_or(true),
             keeps_system_pods: spec.skip_nodes_with_system_pods.unwrap_or(true),
+            protects_lone_pods: spec.protect_lone_pods.unwrap_or(true),
             startup_taints: spec.startup_taints,
         })
     }

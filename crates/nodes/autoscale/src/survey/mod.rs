@@ -16,7 +16,7 @@ use kogge_scheduling::Snapshot;
 
 pub(crate) use self::template::{is_fresh, remember};
 use crate::{
-    input::{Group, Observed, Spec},
+    input::{Group, Observed, Spec, Workloads},
     memory::{NodeMemory, Pause, Timers},
     plan::{Outcome, is_draining},
     round::{Autoscaler, Machine, Round, Stage, Supply},
@@ -40,6 +40,7 @@ pub(crate) fn survey<'a>(
         machines: machines(observed, groups, &mut timers),
         supplies: groups.iter().map(|group| supply(observed, group, &mut timers)).collect(),
         snapshot: Snapshot::new(&[], &observed.objects.surroundings).0,
+        workloads: Workloads::new(&observed.nodes, &observed.pods),
         zone_labels: observed.objects.surroundings.zone_labels(),
         classes: Vec::new(),
         future: Vec::new(),

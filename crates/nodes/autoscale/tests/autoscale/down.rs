@@ -8,10 +8,10 @@ use crate::{
     world::World,
 };
 
-const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+pub const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 /// Returns a cluster in which `g-1` is needed and has space, and `g-2` has only this pod.
-fn with_guest(spec: &Value, guest: &Value) -> World {
+pub fn with_guest(spec: &Value, guest: &Value) -> World {
     let mut world = World::new(spec, &[group("g", 4, "0.2", 2)]);
     world.run_on("g-1", &plain("base", 2500));
     world.run_on("g-2", guest);
@@ -33,6 +33,11 @@ fn check_goes(spec: &Value, guest: &Value) {
     assert_eq!(world.why("g-2"), "is unneeded, and goes if it stays so for 10m0s");
     world.run(4);
     assert_eq!((world.sizes().as_str(), world.evictions()), ("g=1", 1), "{}", world.why("g-2"));
+}
+
+/// Returns the spec with which a single pod leaves as one of several replicas would.
+fn evicting_first() -> Value {
+    json!({"protectLonePods": false})
 }
 
 fn scratch() -> Value {
@@ -135,7 +140,7 @@ fn budget_without_evictions_holds_only_its_own_node() {
 #[test]
 fn drain_that_hangs_is_given_up() {
     for was_cordoned in [false, true] {
-        let mut world = with_guest(&json!({}), &plain("web", 100));
+        let mut world = with_guest(&evicting_first(), &plain("web", 100));
         world.unevictable.push("web".to_owned());
         world.node("g-2").unschedulable = was_cordoned;
         world.run(11);
@@ -187,7 +192,7 @@ fn nodes_with_pods_go_one_at_a_time_and_each_pod_moves_once() {
 
 #[test]
 fn drained_node_waits_only_for_its_own_pods() {
-    let mut world = with_guest(&json!({}), &plain("web", 100));
+    let mut world = with_guest(&evicting_first(), &plain("web", 100));
     world.crashing = vec!["web".to_owned()];
     world.run(14);
     assert_eq!(
@@ -202,7 +207,7 @@ fn drained_node_waits_only_for_its_own_pods() {
 
 #[test]
 fn drained_node_stays_if_the_scheduler_refuses_a_moved_pod() {
-    let mut world = with_guest(&json!({}), &plain("web", 100));
+    let mut world = with_guest(&evicting_first(), &plain("web", 100));
     // The replacement gets a gate, which stands for a rule that the planner cannot see.
     world.deploy(&pod("web", 100, &json!({"schedulingGates": [{"name": "odd"}]})), 1);
     world.run(17);
@@ -213,7 +218,7 @@ fn drained_node_stays_if_the_scheduler_refuses_a_moved_pod() {
 #[test]
 fn waiting_pod_of_another_workload_does_not_excuse_a_moved_one() {
     let gate = json!({"schedulingGates": [{"name": "odd"}]});
-    let mut world = with_guest(&json!({}), &plain("web", 200));
+    let mut world = with_guest(&evicting_first(), &plain("web", 200));
     world.run_on("g-2", &plain("api", 100));
     world.deploy(&pod("web", 200, &gate), 1);
     world.deploy(&pod("api", 100, &gate), 2);
@@ -313,7 +318,7 @@ fn report_changes_nothing_and_sums_the_savings() {
     world.run(1);
     assert_eq!(
         world.said("TriggeredScaleUp"),
-        "node group large would grow by 1 for 1 pod of ReplicaSet shop/more"
+        "node group large would grow by 1 for 1 pod of ReplicaSet shop/more-1"
     );
     assert_eq!(
         world.said("ReportOnly"),
@@ -336,7 +341,7 @@ fn report_judges_the_nodes_of_another_autoscaler() {
 
 #[test]
 fn drain_ends_although_a_waiting_replica_takes_the_place_of_the_moved_one() {
-    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 2)]);
+    let mut world = World::new(&evicting_first(), &[group("g", 4, "0.2", 2)]);
     let web = pod("web", 500, &affinity("podAntiAffinity", ZONE, "web", &json!({})));
     world.run_on("g-1", &web);
     world.run_on("g-2", &plain("api", 3_000));

@@ -6,6 +6,7 @@ mod cases;
 mod down;
 mod fleet;
 mod limits;
+mod lone_pods;
 mod objects;
 mod properties;
 mod up;

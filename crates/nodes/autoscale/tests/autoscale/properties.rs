@@ -2,9 +2,9 @@
 //!
 //! The world itself checks in each tick that no pod loses its node, and that no bound is passed.
 
-use std::{ops::Range, time::Duration};
+use std::{cell::Cell, ops::Range, time::Duration};
 
-use kogge_autoscale::{Effect, decide};
+use kogge_autoscale::{Effect, Memory, decide};
 use serde_json::json;
 
 use crate::{
@@ -137,4 +137,39 @@ fn unkind_cloud_and_restarts_pass_no_bound_and_cost_no_pod_its_node() {
             assert!(world.machines() <= most, "{} machines: {}", world.machines(), world.sizes());
         }
     });
+}
+
+#[test]
+fn restarts_at_any_step_cause_no_outage_and_leave_no_released_pod() {
+    let releases = Cell::new(0);
+    for_seeds(0..40, |seed| {
+        let random = &mut Random(seed);
+        let case = Case::new(random);
+        let mut world = World::new(&json!({"scaleDownUnneededTime": "1m"}), &case.groups);
+        world.random = Some(Random(seed));
+        world.add(&case.objects);
+        for (pod, _) in &case.workloads {
+            world.deploy(pod, 6);
+        }
+        world.run(6);
+        for (pod, _) in &case.workloads {
+            world.deploy(pod, random.pick(&[1, 1, 2]));
+        }
+        for _ in 0..6 * 20 {
+            let (pod, _) = random.pick(&case.workloads);
+            match random.below(60) {
+                0 => world.deploy(&pod, random.pick(&[0, 1, 3])),
+                1 => world.crashing = vec![kogge_model::object::name(&pod).to_owned()],
+                2 => world.memory = Memory::default(),
+                _ => {}
+            }
+            world.tick(random.pick(&[0, 1, 2, 3, 1000]));
+        }
+        world.crashing.clear();
+        world.run(60);
+        assert_eq!((&world.outages, world.released()), (&Vec::new(), 0), "{:?}", world.reasons);
+        assert_eq!(decide(&world.observe()).effects, [], "the cluster has settled");
+        releases.set(releases.get() + world.releases());
+    });
+    assert!(releases.get() > 0, "no history has released a pod");
 }

@@ -51,7 +51,7 @@ fn node_with_a_startup_taint_is_still_coming() {
     check(&mut world, "g=1", 1);
     assert_eq!(
         world.outcome().decisions.changes[0].message,
-        "was added for 1 pod of ReplicaSet shop/web"
+        "was added for 1 pod of ReplicaSet shop/web-1"
     );
 }
 

@@ -68,6 +68,7 @@ impl Trial<'_> {
                 self.change_node(node, &json!({"spec": {"taints": taints}}));
             }
             Effect::Evict(_) => {}
+            Effect::Release { .. } | Effect::Return(_) => unreachable!("a trial has no Deployment"),
         }
         Vec::new()
     }

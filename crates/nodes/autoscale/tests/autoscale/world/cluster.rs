@@ -109,9 +109,14 @@ impl World {
             Arc::make_mut(pod).ready = !self.crashing.contains(&pod.labels["app"]);
         }
         for (template, replicas) in self.workloads.clone() {
-            let present: Vec<String> =
-                self.replicas(&template.name).map(|it| it.name.clone()).collect();
+            let mut present: Vec<_> =
+                self.replicas(&template.name).filter(|it| it.released_at.is_none()).collect();
+            present.sort_by_key(|it| !it.ready);
+            let present: Vec<String> = present.iter().map(|it| it.name.clone()).collect();
             self.pods.retain(|it| !present[replicas.min(present.len())..].contains(&it.name));
+            if self.refused.contains(&template.name) {
+                continue;
+            }
             for _ in present.len()..replicas {
                 self.create(&template, None);
             }
@@ -175,6 +180,7 @@ impl World {
     pub(super) fn evict(&mut self, pod: &Pod) -> Option<()> {
         let app = &pod.labels["app"];
         assert!(self.allowed(app) > 0, "the plan ignores the budget of {app}");
+        let is_last = pod.ready && self.replicas(app).filter(|it| it.ready).count() == 1;
         let pod = self
             .pods
             .iter_mut()
@@ -183,6 +189,7 @@ impl World {
         let pod = Arc::make_mut(pod);
         pod.deleted_at = Some(self.now + GRACE_TIME);
         pod.ready = false;
+        self.outages.extend(is_last.then(|| app.clone()));
         Some(())
     }
 }

@@ -3,6 +3,7 @@
 //! Each tick checks that no pod loses its node without an eviction, and that no bound is passed.
 
 mod cluster;
+mod deployments;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -44,6 +45,12 @@ pub struct World {
     pub unevictable: Vec<String>,
     /// The apps whose new pods do not become ready.
     pub crashing: Vec<String>,
+    /// The apps whose ReplicaSets may create no pod.
+    pub refused: Vec<String>,
+    /// Merge patches for the Deployments, by app.
+    pub deployments: BTreeMap<String, Value>,
+    /// The apps whose last ready pod was evicted.
+    pub outages: Vec<String>,
     /// With it the scheduler picks any node that fits.
     pub random: Option<Random>,
     pub others: Arc<Others>,
@@ -70,6 +77,9 @@ impl World {
             budgets: BTreeMap::new(),
             unevictable: Vec::new(),
             crashing: Vec::new(),
+            refused: Vec::new(),
+            deployments: BTreeMap::new(),
+            outages: Vec::new(),
             random: None,
             others: Arc::default(),
             memory: Memory::default(),
@@ -104,14 +114,14 @@ impl World {
 
     /// Sets the replicas of the workload of this pod.
     pub fn deploy(&mut self, pod: &Value, replicas: usize) {
-        let pod = Pod::read(pod);
+        let pod = deployments::template(pod);
         self.workloads.retain(|it| it.0.name != pod.name);
         self.workloads.push((pod, replicas));
     }
 
     /// Starts one more replica on this node.
     pub fn run_on(&mut self, node: &str, pod: &Value) {
-        let read = Pod::read(pod);
+        let read = deployments::template(pod);
         self.deploy(pod, self.replicas(&read.name).count() + 1);
         self.create(&read, Some(node));
         Arc::make_mut(self.pods.last_mut().unwrap()).ready = true;
@@ -141,8 +151,8 @@ impl World {
 
     pub fn observe(&self) -> Observed {
         let mut objects = (*self.objects).clone();
-        for object in self.groups.values().map(|it| it.object.clone()).chain(self.budget_objects())
-        {
+        let groups = self.groups.values().map(|it| it.object.clone());
+        for object in groups.chain(self.budget_objects()).chain(self.deployment_objects()) {
             objects.update(&object, true);
         }
         let nodes = self.nodes.values().cloned().collect();
@@ -209,6 +219,8 @@ impl World {
                 taints.extend(is_unneeded.then(|| Taint::from_value(&taint).unwrap()));
             }
             Effect::Evict(pod) => self.evict(pod)?,
+            Effect::Release { pod, deployment, at } => self.release(pod, deployment, *at),
+            Effect::Return(pod) => self.give_back(pod),
         }
         Some(())
     }

@@ -60,7 +60,7 @@ pub(crate) async fn request<F: Future<Output = Result<Response<Body>, BoxError>>
 fn requested_pause(path: &str, response: &Response<Body>) -> Option<Duration> {
     let seconds = response.headers().get(header::RETRY_AFTER)?.to_str().ok()?.parse::<u32>().ok();
     let is_busy = match response.status() {
-        StatusCode::TOO_MANY_REQUESTS => true,
+        StatusCode::TOO_MANY_REQUESTS => !is_probe(path),
         StatusCode::SERVICE_UNAVAILABLE => !detects_outages(path),
         _ => false,
     };
@@ -69,7 +69,12 @@ fn requested_pause(path: &str, response: &Response<Body>) -> Option<Duration> {
 
 /// Whether the caller acts on a 503 at once: a probe of a server, or an agent's link to its hub.
 fn detects_outages(path: &str) -> bool {
-    path.starts_with(AGENT_ROUTES) || matches!(path, "/readyz" | "/livez" | "/healthz")
+    path.starts_with(AGENT_ROUTES) || is_probe(path)
+}
+
+/// A probe needs any answer in time, since its caller takes silence for an outage.
+fn is_probe(path: &str) -> bool {
+    matches!(path, "/readyz" | "/livez" | "/healthz")
 }
 
 /// A larger page is cut after the limit, so that its allowance refuses it.
@@ -118,6 +123,17 @@ mod tests {
         check(99, "600", &[0], (45, 429)).await;
         // A disruption budget refuses an eviction without a pause.
         check(99, "", &[0], (0, 429)).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_probe_gets_a_refusal_at_once() {
+        let start = Instant::now();
+        let server = async |_: Request<Body>| {
+            Ok(Response::builder().status(429).header("retry-after", "8").body(Body::empty())?)
+        };
+        let probe = Request::get("/readyz").body(Body::empty()).unwrap();
+        let response = request(probe, true, server).await.unwrap();
+        assert_eq!((start.elapsed().as_secs(), response.status().as_u16()), (0, 429));
     }
 
     #[tokio::test(start_paused = true)]

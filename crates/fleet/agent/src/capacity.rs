@@ -1,16 +1,16 @@
 //! Reports the state of the cluster: readiness, served APIs, free capacity and faults of pods.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use kogge_api::reason;
-use kogge_client::{Client, Error, Fault};
-use kogge_model::{Resource, well_known::KUBE_SYSTEM};
+use kogge_client::Client;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
     config::Config,
     link::{ClusterState, HubLink, Report, Unready},
+    probe,
     times::Times,
     view::View,
 };
@@ -20,8 +20,6 @@ const PROBE: Duration = Duration::from_secs(5);
 
 /// Interval between probes after a failure.
 const PROBE_FAILED: Duration = Duration::from_secs(1);
-
-const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Wait that merges a burst of changes into one report.
 const DEBOUNCE: Duration = Duration::from_secs(1);
@@ -83,7 +81,7 @@ impl Capacity {
         loop {
             if probe_at <= Instant::now() {
                 let full = round.is_multiple_of(DISCOVER_EVERY) || state.api_enablements.is_empty();
-                match self.probe_in_time(&mut state, full || extra > 0).await {
+                match probe::run(&self.client, &self.view, &mut state, full || extra > 0).await {
                     Ok(()) => {
                         failures = 0;
                         round = round.wrapping_add(1);
@@ -135,57 +133,6 @@ impl Capacity {
             }
         }
     }
-
-    /// An aborted probe has no result.
-    async fn probe_in_time(
-        &self,
-        state: &mut ClusterState,
-        full: bool,
-    ) -> Result<(), Option<Unready>> {
-        match tokio::time::timeout(PROBE_TIMEOUT, self.probe(state, full)).await {
-            Ok(probed) => {
-                probed.map_err(|it| (!matches!(it.fault, Fault::Aborted)).then(|| unready(&it)))
-            }
-            Err(_) => Err(Some(Unready {
-                reason: reason::CLUSTER_NOT_REACHABLE.into(),
-                message: format!(
-                    "the API server did not answer within {} s",
-                    PROBE_TIMEOUT.as_secs()
-                ),
-            })),
-        }
-    }
-
-    async fn probe(&self, state: &mut ClusterState, full: bool) -> Result<(), Error> {
-        self.client.raw("/readyz").await?;
-        if full {
-            state.kubernetes_version = self.version().await?;
-            let namespaces = Resource::namespaces();
-            let system = self.client.get_metadata(&namespaces, "", KUBE_SYSTEM).await?;
-            kogge_model::object::uid(&system).clone_into(&mut state.uid);
-            state.api_enablements = self.served().await?.into();
-        }
-        Ok(())
-    }
-
-    async fn version(&self) -> Result<String, Error> {
-        let text = self.client.raw("/version").await?;
-        let version: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();
-        Ok(version["gitVersion"].as_str().unwrap_or("unknown").to_owned())
-    }
-
-    async fn served(&self) -> Result<BTreeMap<String, Vec<(String, String)>>, Error> {
-        let mut served: BTreeMap<String, Vec<(String, String)>> = BTreeMap::new();
-        let all = self.client.discover().await?;
-        self.view.set_served(&all);
-        for resource in all {
-            served
-                .entry(resource.api_version())
-                .or_default()
-                .push((resource.plural, resource.kind));
-        }
-        Ok(served)
-    }
 }
 
 fn record_failure(state: &mut ClusterState, failures: u32, unready: Unready) {
@@ -203,15 +150,4 @@ fn owned_by_other_hub(hub: &str) -> Unready {
              --take-over"
         ),
     }
-}
-
-fn unready(error: &Error) -> Unready {
-    let reason = match &error.fault {
-        Fault::Unauthorized(_) | Fault::Forbidden(_) => reason::CREDENTIALS_REFUSED,
-        Fault::Unreachable(_) | Fault::Aborted | Fault::Untrusted(_) => {
-            reason::CLUSTER_NOT_REACHABLE
-        }
-        _ => reason::CLUSTER_NOT_READY,
-    };
-    Unready { reason: reason.into(), message: error.chain() }
 }

@@ -34,6 +34,7 @@ mod meter;
 pub mod metrics;
 mod namespaces;
 mod other_autoscalers;
+mod probe;
 mod quotas;
 pub mod remote_link;
 mod repair;

@@ -25,6 +25,7 @@ mod replicas;
 mod rest;
 mod sim_nodes;
 mod templates;
+mod throttled;
 mod token;
 mod tutorial;
 mod velero;

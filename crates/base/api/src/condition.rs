@@ -63,6 +63,8 @@ pub const BOOTSTRAP: &str = "Bootstrap";
 pub const PREREQUISITES: &str = "Prerequisites";
 /// If this is false, the next upgrade of a HelmRelease waits, since its hooks would overtake a stage.
 pub const HOOKS_STAGED: &str = "HooksStaged";
+/// If this is false, the next upgrade of a HelmRelease withholds an API that its chart has seen so far.
+pub const CAPABILITIES_KEPT: &str = "CapabilitiesKept";
 /// If one of these is false, a part of Git has no effect, although its owner may be ready.
 pub const CAVEATS: [&str; 3] = [BOOTSTRAP, FULLY_APPLIED, PREREQUISITES];
 

@@ -120,6 +120,8 @@ pub const WAITING_FOR_WINDOW: &str = "WaitingForWindow";
 pub const WAITING_FOR_STAGE: &str = "WaitingForStage";
 /// A hook of a HelmRelease without instances would run on a cluster before its stage.
 pub const HOOKS_NOT_STAGED: &str = "HooksNotStaged";
+/// A chart will not see an API, since a cluster of its release lacks it.
+pub const API_WITHHELD: &str = "APIWithheld";
 /// The data of a namespace is being restored.
 pub const WAITING_FOR_RESTORE: &str = "WaitingForRestore";
 pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";

@@ -23,7 +23,7 @@ use kogge_sync::{gate::Change, health::State};
 use serde_json::Value;
 
 use super::{
-    ReleaseController, Stop, Subject,
+    ReleaseController, Stop, Subject, capabilities,
     chart::Origin,
     children, delivery,
     holds::Renders,
@@ -155,6 +155,7 @@ impl ReleaseController {
             client: admitted.client().for_request(Some(&request)),
             judge: judge(subject, self.renders.clone(), health),
             activity: activity.clone(),
+            withholds: capabilities::withholds(subject, storage.latest.as_ref()),
             guard: self.renders.guard(subject, admitted, &done, storage.latest.as_ref()),
         };
         let to = subject.to.clone();

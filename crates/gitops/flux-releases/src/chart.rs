@@ -33,6 +33,7 @@ const HELM_CHART: &str = "HelmChart";
 const MANAGER: &str = "kogge-release";
 
 /// The place of a chart's files.
+#[derive(Clone)]
 pub(super) enum Origin {
     HelmChart(Charts, ObjectKey, Artifact),
     /// The chart gets this version.

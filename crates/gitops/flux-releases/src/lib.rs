@@ -4,11 +4,12 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart` and `kept`, `storage`, `act`, `runs` with `slots`,
-//! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `staged_hooks`,
+//! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `staged_hooks`, `capabilities`,
 //! `delivery`, `deletion` with `finished_hooks`,
 //! `children`, `unplaced`, `ending`, `objects`, `sources`, `hooks`, `recording`, `status`.
 
 mod act;
+mod capabilities;
 mod chart;
 mod children;
 mod deletion;
@@ -260,6 +261,8 @@ impl ReleaseController {
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
             let early = staged_hooks::warning(subject, stored);
             self.set_finding(subject, &mut plan.status, condition::HOOKS_STAGED, early);
+            let lost = capabilities::warning(subject, stored, &inputs.origin).await;
+            self.set_finding(subject, &mut plan.status, condition::CAPABILITIES_KEPT, lost);
         }
         let undelivered = delivery::still_undelivered(subject);
         let awaits_clusters = undelivered.is_some() || inputs.awaits_values;

@@ -82,6 +82,7 @@ impl ReleaseController {
             PLACEABLE => Some(NEVER_PLACED),
             HOOKS_RAN => Some(HOOKS_MISSED),
             condition::HOOKS_STAGED => Some(reason::HOOKS_NOT_STAGED),
+            condition::CAPABILITIES_KEPT => Some(reason::API_WITHHELD),
             // The rollout has the events about its stages.
             _ => None,
         };

@@ -3,9 +3,11 @@
 //! Helm's Secrets are the record of a release. The hub reads them ([`Storage`]), [`decide`]
 //! selects one [`Action`], and [`record`] turns its result into the status. Only [`helm`] does IO.
 //!
-//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `hooks`, `carried`, `helm`.
+//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `hooks`, `carried`,
+//! `withheld`, `helm`.
 
 mod carried;
+mod chart_files;
 pub mod crds;
 mod decide;
 pub mod helm;
@@ -14,6 +16,7 @@ mod stored;
 mod target;
 pub mod values;
 mod wanted;
+mod withheld;
 
 pub use carried::Carried;
 pub use decide::{
@@ -23,3 +26,4 @@ pub use decide::{
 pub use stored::{Storage, Stored, StoredError, mark};
 pub use target::{GROUP, Target, origin_labels};
 pub use wanted::{ChartVersion, Wanted};
+pub use withheld::Withheld;

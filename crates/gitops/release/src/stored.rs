@@ -22,6 +22,9 @@ use crate::values;
 /// The label of a revision with [`Wanted::inputs`](crate::Wanted::inputs). A rollback copies it.
 pub(crate) const INPUTS: &str = "kogge.dev/inputs";
 
+/// The label with the digest of the APIs that a revision's chart names, and that were withheld from it.
+pub(crate) const WITHHELD: &str = "kogge.dev/withheld-apis";
+
 /// The largest revision after decompression, in bytes.
 const LARGEST: u64 = 64 << 20;
 const GZIP: [u8; 2] = [0x1f, 0x8b];
@@ -55,6 +58,8 @@ pub struct Stored {
     pub hooks: Vec<Value>,
     /// `None` if another program than the hub made the release.
     pub inputs: Option<String>,
+    /// See [`Withheld::digest`](crate::Withheld::digest). `None` if the chart saw all APIs that it names.
+    pub withheld: Option<String>,
     pub is_applied_on_server: bool,
 }
 
@@ -165,6 +170,7 @@ impl Stored {
             tests: tests(&it),
             hooks: hooks(&it),
             inputs: object::label(secret, INPUTS).map(str::to_owned),
+            withheld: object::label(secret, WITHHELD).map(str::to_owned),
             is_applied_on_server: it["apply_method"] == "ssa",
         })
     }

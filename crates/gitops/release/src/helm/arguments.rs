@@ -4,7 +4,11 @@ use kogge_api::flux;
 use kogge_model::duration;
 
 use super::{Job, post_render};
-use crate::{Action, Target, stored::INPUTS, timeout};
+use crate::{
+    Action, Target, Withheld,
+    stored::{INPUTS, WITHHELD},
+    timeout,
+};
 
 /// Files in Helm's working directory.
 pub(super) const CHART: &str = "./chart.tgz";
@@ -14,13 +18,15 @@ const DEFAULT_MAX_HISTORY: i64 = 5;
 
 struct Line<'a> {
     job: &'a Job,
+    withheld: &'a Withheld,
     words: Vec<String>,
 }
 
-pub(super) fn arguments(job: &Job) -> Vec<String> {
+/// `withheld` has the APIs that the chart names and will not see.
+pub(super) fn arguments(job: &Job, withheld: &Withheld) -> Vec<String> {
     let spec = &job.release.spec;
     let target = Target::present(&job.release);
-    let mut line = Line { job, words: Vec::new() };
+    let mut line = Line { job, withheld, words: Vec::new() };
     let (command, last) = match job.action {
         Action::Install => ("install", Some(line.install(&spec.install))),
         Action::Upgrade => ("upgrade", Some(line.upgrade(&spec.upgrade))),
@@ -71,7 +77,14 @@ impl Line<'_> {
     fn render(&mut self, options: &flux::Action) -> String {
         self.value("values", VALUES);
         self.value("post-renderer", post_render::PLUGIN);
-        self.value("labels", &format!("{INPUTS}={}", self.job.wanted.inputs()));
+        let mut labels = format!("{INPUTS}={}", self.job.wanted.inputs());
+        if !self.withheld.0.is_empty() {
+            labels += &format!(",{WITHHELD}={}", self.withheld.digest());
+        } else if self.job.action == Action::Upgrade {
+            // An upgrade keeps the labels of the last revision, except those with this value.
+            labels += &format!(",{WITHHELD}=null");
+        }
+        self.value("labels", &labels);
         self.flag("skip-crds", true);
         self.flag("take-ownership", !options.disable_take_ownership);
         self.flag("disable-openapi-validation", options.disable_open_api_validation);

@@ -3,7 +3,13 @@
 //! Its password is random, and ends with the run. The gateway also moves Helm's Secrets to the
 //! storage namespace, since the program has only one namespace for a release and for its Secrets.
 
-use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    io,
+    net::Ipv4Addr,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -16,6 +22,7 @@ use http_body_util::{BodyExt as _, Full, Limited, combinators::UnsyncBoxBody};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kogge_client::{Allowance, Client, Error, Size, encode};
+use kogge_model::locks;
 use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinSet};
 
@@ -23,7 +30,7 @@ use super::{
     Activity, Job,
     waiting::{self, Informers},
 };
-use crate::Target;
+use crate::{Target, Withheld};
 
 /// More than the API server accepts, so that it reports the limit.
 const LARGEST_REQUEST: usize = 8 << 20;
@@ -53,6 +60,7 @@ pub trait Writes: Send + Sync {
 pub(super) struct Gateway {
     port: u16,
     password: String,
+    withheld: Arc<Mutex<Withheld>>,
     _serving: JoinSet<()>,
 }
 
@@ -63,12 +71,14 @@ struct Route {
     activity: Activity,
     is_shared: Shared,
     writes: Arc<dyn Writes>,
+    withheld: Arc<Mutex<Withheld>>,
     /// The digest of the header `Authorization`. The time to compare digests reveals nothing.
     authorization: String,
 }
 
 impl Gateway {
-    pub async fn open(job: &Job) -> io::Result<Self> {
+    /// The discovery lacks the APIs of `withheld` until [`Gateway::reveal`].
+    pub async fn open(job: &Job, withheld: Withheld) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let password = uuid::Uuid::new_v4().to_string();
@@ -76,6 +86,7 @@ impl Gateway {
         let authorization = kogge_fetch::digest(header.as_bytes());
         let mut serving = JoinSet::new();
         let target = Target::present(&job.release);
+        let withheld = Arc::new(Mutex::new(withheld));
         let route = Route {
             client: job.client.clone(),
             informers: Arc::new(Informers::new(job.judge.clone(), job.activity.clone(), &target)),
@@ -83,10 +94,15 @@ impl Gateway {
             target,
             is_shared: job.is_shared.clone(),
             writes: job.writes.clone(),
+            withheld: withheld.clone(),
             authorization,
         };
         serving.spawn(serve(listener, Arc::new(route)));
-        Ok(Self { port, password, _serving: serving })
+        Ok(Self { port, password, withheld, _serving: serving })
+    }
+
+    pub fn reveal(&self) {
+        *locks::lock(&self.withheld) = Withheld::default();
     }
 
     pub fn port(&self) -> u16 {
@@ -151,7 +167,11 @@ fn failure(error: &Error) -> Response<Body> {
     let code = StatusCode::BAD_GATEWAY;
     let status = serde_json::json!({"apiVersion": "v1", "kind": "Status", "status": "Failure",
         "code": code.as_u16(), "message": error.chain()});
-    let body = Full::from(status.to_string()).map_err(BoxError::from).boxed_unsync();
+    json_response(code, &status)
+}
+
+fn json_response(code: StatusCode, body: &Value) -> Response<Body> {
+    let body = Full::from(body.to_string()).map_err(BoxError::from).boxed_unsync();
     let mut response = Response::new(body);
     *response.status_mut() = code;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -164,6 +184,9 @@ impl Route {
         let header = parts.headers.get(AUTHORIZATION).map(|it| kogge_fetch::digest(it.as_bytes()));
         if header.as_ref() != Some(&self.authorization) || parts.uri.authority().is_some() {
             return Err(StatusCode::FORBIDDEN);
+        }
+        if parts.method == Method::GET && locks::lock(&self.withheld).affects(parts.uri.path()) {
+            return Ok(self.discovery(parts.uri.path()).await);
         }
         let body = Limited::new(body, LARGEST_REQUEST).collect().await;
         let body = body.map_err(|_| StatusCode::PAYLOAD_TOO_LARGE)?.to_bytes();
@@ -203,6 +226,15 @@ impl Route {
         let response = response.map(|it| allowance(&parts.uri).limit(it));
         let is_wait = parts.method == Method::GET && waiting::is_informer(&parts.uri);
         Ok(if is_wait { self.informers.with_readiness(&parts.uri, response) } else { response })
+    }
+
+    async fn discovery(&self, path: &str) -> Response<Body> {
+        let mut document = match self.client.raw(path).await {
+            Ok(text) => serde_json::from_str(&text).unwrap_or_default(),
+            Err(error) => return failure(&error),
+        };
+        locks::lock(&self.withheld).remove_from(&mut document);
+        json_response(StatusCode::OK, &document)
     }
 
     async fn is_shared(&self, uri: &str) -> Result<bool, StatusCode> {

@@ -3,28 +3,26 @@
 //! Helm gets no credential of the hub. It connects to a `gateway` that exists only for this run,
 //! and that makes each request with the rights of the HelmRelease.
 //!
-//! Reading order: this file, `program`, `arguments`, `schemas`, `gateway` with `waiting` and `activity`, `post_render`.
-//! `template` only renders, for plans.
+//! Reading order: this file, `program`, `process`, `arguments`, `schemas`, `gateway` with `waiting` and `activity`,
+//! `post_render`. `template` only renders, for plans.
 
 mod activity;
 mod arguments;
 mod gateway;
 mod post_render;
+mod process;
 mod program;
 mod schemas;
 mod template;
 mod waiting;
 
-use std::{
-    ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, sync::Arc, time::Duration,
-};
+use std::sync::Arc;
 
 use kogge_api::flux::HelmRelease;
 use kogge_client::Client;
-use kogge_git::{Access, Confined};
-use kogge_model::{duration, text};
-use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use kogge_git::Access;
+use kogge_model::text;
+use serde_json::Value;
 
 pub use self::{
     activity::Activity,
@@ -34,21 +32,15 @@ pub use self::{
     waiting::{Judge, Readiness},
 };
 use self::{
-    arguments::{CHART, VALUES, arguments},
-    gateway::Gateway,
+    arguments::arguments,
+    post_render::Render,
+    process::{Helm, failed},
 };
-use crate::{Action, Wanted};
+use crate::{Action, Wanted, Withheld};
 
-/// The time in which Helm must have rendered a chart.
-const RENDER_TIMEOUT: Duration = Duration::from_mins(2);
-/// Helm's timeout holds for each hook and each wait. A run ends after this many of them.
-const MOST_STEPS: u32 = 10;
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The bytes of an error that a condition shows.
 const LONGEST_ERROR: usize = 2_000;
-
-const KUBECONFIG: &str = "kubeconfig";
-const ERRORS: &str = "errors";
+const MOST_NAMED: usize = 3;
 
 /// One run of Helm.
 pub struct Job {
@@ -71,6 +63,7 @@ pub struct Job {
     pub client: Client,
     pub judge: Judge,
     pub activity: Activity,
+    pub withholds: Withholds,
     pub guard: Guard,
     pub is_shared: Shared,
     pub writes: Arc<dyn Writes>,
@@ -79,6 +72,9 @@ pub struct Job {
 /// Gets the rendered objects and the hooks, and returns the objects for Helm. Its error ends Helm
 /// before the first write.
 pub type Guard = Arc<dyn Fn(Vec<Value>, &[Value]) -> Result<Vec<Value>, String> + Send + Sync>;
+
+/// Gets the objects of a first render, and returns the APIs that the chart must not see.
+pub type Withholds = Arc<dyn Fn(&[Value]) -> Withheld + Send + Sync>;
 
 impl Job {
     fn renders(&self) -> bool {
@@ -89,128 +85,57 @@ impl Job {
 /// Runs a job to its end. `rendered` is called when Helm only applies and waits from then on.
 /// Dropping the future ends Helm. The error is Helm's own, and may contain values.
 pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Result<(), String> {
-    let failed = |error: io::Error| format!("could not run helm on the hub: {error}");
-    let skips_schemas = arguments(job).iter().any(|it| it == "--skip-schema-validation");
+    let words = arguments(job, &Withheld::default());
+    let skips_schemas = words.iter().any(|it| it == "--skip-schema-validation");
     if job.renders() && job.access == Access::Network && !skips_schemas {
         let chart = job.chart.clone();
         let checked = tokio::task::spawn_blocking(move || schemas::check(&chart)).await;
         checked.map_err(|it| failed(it.into()))??;
     }
-    let private = fs::Permissions::from_mode(0o700);
-    let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
-    let place = directory.path();
-    let gateway = Gateway::open(job).await.map_err(failed)?;
-    prepare(place, job, &gateway).map_err(failed)?;
-    let limit = crate::timeout(&job.release, job.action).saturating_mul(MOST_STEPS);
-    let limit = limit.saturating_add(RENDER_TIMEOUT);
-    let mut helm = start(program, job, place, &gateway, limit).await.map_err(failed)?;
-    let too_long = |it| format!("helm took longer than {}", duration::format_millis(it));
+    let mut helm = Helm::start(program, job, words, Withheld::default()).await?;
     if job.renders() {
-        let answered = timeout(RENDER_TIMEOUT, post_render::answer(&mut helm, place, job));
-        answered.await.map_err(|_| too_long(RENDER_TIMEOUT) + " to render the chart")??;
-        // The directory stays if the hub is killed, and Helm may wait for a long time.
-        for it in [VALUES, post_render::RENDERED] {
-            let _ = fs::remove_file(place.join(it));
+        let mut render = helm.render(job).await?;
+        // Only the objects of a first render show which clusters the release is for.
+        if let Some((withheld, named)) = withheld_from(job, render.as_ref()).await? {
+            drop(helm);
+            helm = Helm::start(program, job, arguments(job, &named), withheld).await?;
+            render = helm.render(job).await.map_err(|why| with_cause(why, &named))?;
+            helm.reveal_apis();
         }
+        helm.answer(render, job).await?;
     }
     rendered();
-    if timeout(limit, ended(&mut helm)).await.map_err(|_| too_long(limit))?.map_err(failed)? {
-        return Ok(());
-    }
-    let errors = fs::read(place.join(ERRORS)).map_err(failed)?;
-    Err(readable(&gateway.hide(&String::from_utf8_lossy(&errors)), place))
+    helm.finish().await
 }
 
-fn prepare(place: &Path, job: &Job, gateway: &Gateway) -> io::Result<()> {
-    let kubeconfig =
-        kogge_client::kubeconfig::single("hub", &json!({"server": gateway.url()}), &json!({}));
-    fs::write(place.join(KUBECONFIG), kubeconfig.to_string())?;
-    if job.renders() {
-        fs::write(place.join(CHART), &job.chart)?;
-        let values = kogge_model::yaml::to_string(&json!(job.wanted.values));
-        fs::write(place.join(VALUES), values)?;
-        post_render::install_plugin(place)?;
-    }
-    Ok(())
-}
-
-async fn start(
-    program: &Program,
+/// The APIs that the chart must not see, and those of them that it names. `None` if its render stands.
+async fn withheld_from(
     job: &Job,
-    place: &Path,
-    gateway: &Gateway,
-    limit: Duration,
-) -> io::Result<Confined> {
-    let mut environment: Vec<(&str, OsString)> = vec![
-        ("HOME", place.into()),
-        ("TMPDIR", place.into()),
-        ("KUBECONFIG", place.join(KUBECONFIG).into()),
-        ("HELM_PLUGINS", place.join(post_render::PLUGINS).into()),
-    ];
-    if !job.is_remote {
-        // The API server is in the hub's process, and needs no protection from this client.
-        environment.extend(["HELM_QPS", "HELM_BURST_LIMIT"].map(|it| (it, "1000".into())));
+    render: Option<&Render>,
+) -> Result<Option<(Withheld, Withheld)>, String> {
+    let withheld = render.map(|it| (job.withholds)(&it.objects)).unwrap_or_default();
+    if withheld.0.is_empty() {
+        return Ok(None);
     }
-    environment.extend(std::env::var_os("PATH").map(|it| ("PATH", it)));
-    let port = (job.access == Access::Network).then(|| gateway.port());
-    // A chart's values.schema.json may refer to URLs. The gateway refuses them as a proxy, which
-    // also helps on a kernel that cannot limit connections.
-    let proxy = port.map(|it| OsString::from(format!("http://127.0.0.1:{it}")));
-    environment.extend(["HTTP_PROXY", "HTTPS_PROXY"].into_iter().zip(proxy.into_iter().cycle()));
-    let start = kogge_git::Start {
-        program: program.path().to_owned(),
-        arguments: arguments(job),
-        environment,
-        place: place.to_owned(),
-        port,
-        errors: fs::File::create(place.join(ERRORS))?,
-        timeout: limit,
-    };
-    tokio::task::spawn_blocking(|| Confined::start(start)).await?
+    let chart = job.chart.clone();
+    let search = tokio::task::spawn_blocking(move || {
+        Ok(withheld.named_in(&chart)?.map(|named| (withheld, named)))
+    });
+    search.await.map_err(|it| failed(it.into()))?
 }
 
-/// Waits for Helm to end. Returns whether it has succeeded.
-async fn ended(helm: &mut Confined) -> io::Result<bool> {
-    loop {
-        match helm.status()? {
-            Some(status) => return Ok(status.success()),
-            None => sleep(POLL_INTERVAL).await,
-        }
+fn with_cause(error: String, Withheld(named): &Withheld) -> String {
+    if named.is_empty() {
+        return error;
     }
-}
-
-/// Helm's error in one line, without its log and its private directory.
-fn readable(errors: &str, place: &Path) -> String {
-    let start = if errors.starts_with("Error: ") { Some(0) } else { errors.find("\nError: ") };
-    let error = errors[start.unwrap_or(0)..].trim().replace(&format!("{}/", place.display()), "");
-    let prefixes = ["Error: ", "INSTALLATION FAILED: ", "UPGRADE FAILED: "];
-    let error = prefixes.iter().fold(error.as_str(), |error, it| error.trim_start_matches(it));
-    let is_useful = |it: &&str| !it.is_empty() && !it.starts_with("Use --debug");
-    let lines: Vec<&str> = error.lines().map(str::trim).filter(is_useful).collect();
-    let line = lines.join("; ").replace(":; ", ": ");
-    match line.as_str() {
-        "" => "helm ended without a message".to_owned(),
-        _ if line.contains("failing loading") => format!(
-            "{line}. The chart's values.schema.json refers to a file or a URL that Helm could not \
-             read; set disableSchemaValidation in spec.install and spec.upgrade"
-        ),
-        _ => line,
-    }
+    let apis = text::list(&Vec::from_iter(named), MOST_NAMED);
+    format!(
+        "{error}; the chart did not see {apis}, which a cluster of the release lacks; to show an \
+         API anyway, apply its CRD to the hub"
+    )
 }
 
 /// Cuts an error to the length of a condition. Secrets must be hidden before.
 pub fn shortened(error: &str) -> String {
     text::cut_bytes(error, LONGEST_ERROR)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn error_is_one_line_without_the_log() {
-        let errors = "level=WARN msg=x\nError: UPGRADE FAILED: /tmp/a/chart.tgz:\n  bad\nworse\n\n\
-                      Use --debug flag to render out invalid YAML\n";
-        assert_eq!(readable(errors, Path::new("/tmp/a")), "chart.tgz: bad; worse");
-    }
 }

@@ -3,7 +3,7 @@
 //! A post-renderer of Helm is a plugin. This one only hands the objects to the hub in a file, and
 //! reads the result from a named pipe. The hub renders them like the files of a Kustomization.
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{collections::BTreeMap, fmt::Display, fs, io, path::Path};
 
 use kogge_api::flux::HelmRelease;
 use kogge_git::{Access, Confined, Directory, Options};
@@ -15,7 +15,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 use tokio::{io::AsyncWriteExt as _, net::unix::pipe, time::sleep};
 
-use super::{Job, POLL_INTERVAL};
+use super::{Job, process::POLL_INTERVAL};
 use crate::{
     hooks::{as_rollback, is_hook},
     origin_labels,
@@ -42,26 +42,46 @@ pub(super) fn install_plugin(place: &Path) -> io::Result<()> {
     fs::write(directory.join("plugin.yaml"), plugin.to_string())
 }
 
-/// Answers the plugin. Also returns if Helm ends before it has rendered the chart.
-pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Result<(), String> {
-    let failed = |error: io::Error| format!("could not post-render the chart: {error}");
-    let mut pipe = loop {
+/// The objects of a Helm that waits for the answer of its plugin.
+pub(super) struct Render {
+    pub objects: Vec<Value>,
+    pipe: pipe::Sender,
+}
+
+fn failed(error: impl Display) -> String {
+    format!("could not post-render the chart: {error}")
+}
+
+/// `None` if Helm ends before it has rendered the chart.
+pub(super) async fn receive(
+    helm: &mut Confined,
+    place: &Path,
+    job: &Job,
+) -> Result<Option<Render>, String> {
+    let pipe = loop {
         // This fails until the plugin reads the pipe.
         match pipe::OpenOptions::new().open_sender(place.join(ANSWER)) {
             Ok(pipe) => break pipe,
-            Err(_) if helm.status().map_err(failed)?.is_some() => return Ok(()),
+            Err(_) if helm.status().map_err(failed)?.is_some() => return Ok(None),
             Err(_) => sleep(POLL_INTERVAL).await,
         }
     };
     let file = place.join(RENDERED);
+    let release = job.release.clone();
+    let objects = tokio::task::spawn_blocking(move || {
+        let rendered = fs::read_to_string(file).map_err(failed)?;
+        post_render(&release, &kogge_git::repair_folded(&rendered)).map_err(failed)
+    });
+    Ok(Some(Render { objects: objects.await.map_err(failed)??, pipe }))
+}
+
+/// Lets Helm go on, with the objects that the job's guard returns.
+pub(super) async fn answer(Render { objects, mut pipe }: Render, job: &Job) -> Result<(), String> {
     let it = job.release.clone();
     let guard = job.guard.clone();
     let is_undo = job.is_undo;
     let is_remote = job.is_remote;
     let result = tokio::task::spawn_blocking(move || {
-        let rendered = fs::read_to_string(file).map_err(failed)?;
-        let objects = post_render(&it, &kogge_git::repair_folded(&rendered));
-        let objects = objects.map_err(|why| format!("could not post-render the chart: {why}"))?;
         let (mut hooks, others): (Vec<_>, _) = objects.into_iter().partition(is_hook);
         if is_undo {
             hooks = as_rollback(hooks, &it.spec);
@@ -74,7 +94,7 @@ pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Resu
         }
         Ok::<_, String>(for_helm([guard(others, &hooks)?, hooks].concat()))
     });
-    let result = result.await.map_err(|it| failed(it.into()))??;
+    let result = result.await.map_err(failed)??;
     pipe.write_all(result.as_bytes()).await.map_err(failed)
 }
 

@@ -5,12 +5,9 @@
 
 use std::net::IpAddr;
 
-use kogge_fetch::archive;
 use serde_json::value::RawValue;
 
-/// Helm's limit for a chart after decompression, in bytes. All subcharts share it here.
-const LARGEST: u64 = 100 << 20;
-const DEEPEST: usize = 8;
+use crate::chart_files;
 
 /// The keywords whose URLs Helm loads.
 const REFERENCES: [&str; 4] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema"];
@@ -18,29 +15,17 @@ const REFERENCES: [&str; 4] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema"
 const BASES: [&str; 2] = ["$id", "id"];
 
 pub(super) fn check(chart: &[u8]) -> Result<(), String> {
-    let mut charts = vec![(chart.to_vec(), 0)];
-    let mut space = LARGEST;
-    while let Some((chart, depth)) = charts.pop() {
-        let files = archive::read(chart.as_slice(), space);
-        for (path, content) in files.map_err(|it| format!("could not unpack the chart: {it}"))? {
-            space = space.saturating_sub(content.len() as u64);
-            let is_subchart = path.rsplit(['/', '\\']).nth(1) == Some("charts")
-                && path.rsplit('.').next() == Some("tgz");
-            if is_subchart && depth == DEEPEST {
-                return Err(format!("the chart has more than {DEEPEST} levels of subcharts"));
-            } else if is_subchart {
-                charts.push((content, depth + 1));
-            } else if path.ends_with("values.schema.json")
-                && refers_to_loopback(&String::from_utf8_lossy(&content))
-            {
-                return Err(format!(
-                    "{path} refers to loopback, which is closed to tenants; set \
-                     disableSchemaValidation in spec.install and spec.upgrade"
-                ));
-            }
+    chart_files::walk(chart, |path, content| {
+        if path.ends_with("values.schema.json")
+            && refers_to_loopback(&String::from_utf8_lossy(content))
+        {
+            return Err(format!(
+                "{path} refers to loopback, which is closed to tenants; set \
+                 disableSchemaValidation in spec.install and spec.upgrade"
+            ));
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// Reads the texts of JSON in their order, so it needs no memory and has no limit of levels.
@@ -92,6 +77,8 @@ fn is_loopback(url: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use kogge_fetch::archive;
+
     use super::*;
 
     fn chart(path: &str, content: &[u8]) -> Vec<u8> {

@@ -8,11 +8,10 @@ use serde_json::{Map, Value, json};
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
-    ERRORS, Program, RENDER_TIMEOUT,
+    Program,
     arguments::{CHART, VALUES},
-    ended,
     post_render::post_render,
-    readable,
+    process::{ERRORS, RENDER_TIMEOUT, ended, failed, readable},
 };
 use crate::{Target, crds, origin_labels};
 
@@ -34,7 +33,6 @@ pub struct Template {
 
 /// Returns the objects of a release, and its hooks. The error may contain values.
 pub async fn template(program: &Program, input: Template) -> Result<Vec<Value>, String> {
-    let failed = |error: io::Error| format!("could not run helm on the hub: {error}");
     let private = fs::Permissions::from_mode(0o700);
     let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
     let place = directory.path().to_owned();

@@ -82,5 +82,6 @@ pub const RULES: &[crate::Rule] = &[
     fleet::git::RELEASE_FAILED,
     fleet::git::WITHOUT_EFFECT,
     fleet::git::HOOKS_NOT_STAGED,
+    fleet::git::CAPABILITIES_CHANGE,
     fleet::live::UNHEALTHY,
 ];

@@ -72,11 +72,34 @@ fn early_hooks(_: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         let all = &release.status.conditions;
         let waits = unready(all).is_some_and(|it| it.reason == reason::HOOKS_NOT_STAGED);
         let found = having(all, condition::HOOKS_STAGED, false).filter(|_| !waits)?;
-        let message = format!("{} is false: {}", found.kind, explanation(found));
-        let finding = Finding::about(key.clone(), message).show(Command::on("describe", key, &[]));
-        Some(finding.advice("Take one of the steps that the message names.").fix(Fix::Advice))
+        Some(of_condition(key, found))
     });
     findings.collect()
+}
+
+pub const CAPABILITIES_CHANGE: Rule = Rule {
+    id: "capabilities-change",
+    title: "The next upgrade of a HelmRelease hides an API from its chart",
+    severity: Severity::Warning,
+    targets: &[Target::Hub],
+    needs: &[HELM_RELEASE],
+    check: changing_capabilities,
+    ..BASE
+};
+
+fn changing_capabilities(_: &Snapshot, hub: &Cluster) -> Vec<Finding> {
+    let findings = hub.typed().releases.iter().filter_map(|(key, release)| {
+        let found = having(&release.status.conditions, condition::CAPABILITIES_KEPT, false)?;
+        Some(of_condition(key, found))
+    });
+    findings.collect()
+}
+
+/// The finding for a false condition whose message has the ways out.
+fn of_condition(key: &ObjectKey, found: &Condition) -> Finding {
+    let message = format!("{} is false: {}", found.kind, explanation(found));
+    let finding = Finding::about(key.clone(), message).show(Command::on("describe", key, &[]));
+    finding.advice("Take one of the steps that the message names.").fix(Fix::Advice)
 }
 
 fn caveats(_: &Snapshot, hub: &Cluster) -> Vec<Finding> {

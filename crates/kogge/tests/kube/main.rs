@@ -19,6 +19,7 @@ mod install;
 mod join;
 mod karmada;
 mod karmada_installation;
+mod openshift;
 mod pod_security;
 mod pull;
 mod replicas;

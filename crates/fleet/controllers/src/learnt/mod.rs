@@ -3,6 +3,7 @@
 //! A LearntDefinition is no CustomResourceDefinition. So no policy places it, and users, Git and Helm
 //! can still create the real one, which then replaces it.
 
+mod aggregated;
 mod shares;
 
 use std::{
@@ -66,7 +67,7 @@ enum Found {
         cluster: String,
         why: String,
     },
-    /// It is an aggregated API, or the hub itself has placed the definition.
+    /// The kind cannot be stored, or the hub itself has placed the definition.
     Nothing,
     NoAnswer,
 }
@@ -173,12 +174,18 @@ impl LearntController {
         for cluster in sources.into_iter().take(MOST_ASKED) {
             let read = async {
                 let client = self.hub.apis.get(&cluster)?.client().await.ok()?;
-                Some(client.get(&resource, "", name).await)
+                Some(match client.get(&resource, "", name).await {
+                    Err(error) if error.is_not_found() => {
+                        aggregated::definition(&client, name).await
+                    }
+                    read => read.map(Some),
+                })
             };
             match tokio::time::timeout(READ_TIME, read).await.ok().flatten() {
-                Some(Ok(it))
+                Some(Ok(None)) => {}
+                Some(Ok(Some(it)))
                     if object::label(&it, MANAGED_LABEL).is_some() || object::is_deleting(&it) => {}
-                Some(Ok(mut it)) => {
+                Some(Ok(Some(mut it))) => {
                     let fits = misfit(&self.hub.cache, known, &it).map_or(Ok(()), Err);
                     let new = learnt(name, &cluster, it["spec"].take());
                     let take = |()| locks::lock(&self.shares).take(name, &cluster, size_of(&new));

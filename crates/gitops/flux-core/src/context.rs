@@ -78,8 +78,6 @@ pub struct Placed {
     /// The cluster has applied the version that it should have.
     pub is_applied: bool,
     pub is_overridden: bool,
-    /// A user's rollout has given the cluster another version, for which the agent has not answered yet.
-    pub is_arriving: bool,
 }
 
 /// The user's rollout of a template or a parent.
@@ -159,6 +157,9 @@ pub trait Fleet: Send + Sync {
     fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight;
 
     fn placed_on(&self, key: &ObjectKey, cluster: &str) -> Option<Placed>;
+
+    /// Whether a user's rollout has given the cluster another version, for which the agent has not answered yet.
+    fn is_arriving(&self, key: &ObjectKey, cluster: &str) -> bool;
 
     /// By cluster.
     fn placed(&self, key: &ObjectKey) -> BTreeMap<String, Placed> {

@@ -277,23 +277,30 @@ impl Fleet for FluxFleet {
         let work = works.get(cluster, key)?;
         let report = self.reports.object_on(key, cluster).filter(|it| it.hash == work.hash);
         let outcome = report.and_then(|it| it.outcome);
-        let needed_by = works.templates(cluster, key);
+        Some(Placed {
+            is_applied: !work.handling.suspended && outcome == Some(Outcome::Applied),
+            is_overridden: works.overridden(cluster, key).iter().any(|it| it.work.key == *key),
+            needed_by: works.templates(cluster, key),
+        })
+    }
+
+    fn is_arriving(&self, key: &ObjectKey, cluster: &str) -> bool {
+        let works = &self.hub.works;
         let clusters = self.policies.clusters();
         let ready = clusters.iter().find(|it| it.name == cluster && it.ready);
+        let Some((work, ready)) = works.get(cluster, key).zip(ready) else { return false };
+        let report = self.reports.object_on(key, cluster).filter(|it| it.hash == work.hash);
+        let is_unanswered =
+            report.is_none_or(|it| it.outcome.is_none()) && !work.handling.suspended;
         let is_arriving = |template: &ObjectKey| {
             let staging = works.staging(template)?;
             let rollout =
                 self.hub.rollouts.get(&staging.rollout).filter(|it| !it.is_for_windows())?;
             let is_rendered =
-                staging.copies.get(cluster)?.revision == rollout.revision_on(ready?)?;
-            Some(!is_rendered || outcome.is_none() && !work.handling.suspended)
+                staging.copies.get(cluster)?.revision == rollout.revision_on(ready)?;
+            Some(!is_rendered || is_unanswered)
         };
-        Some(Placed {
-            is_applied: !work.handling.suspended && outcome == Some(Outcome::Applied),
-            is_overridden: works.overridden(cluster, key).iter().any(|it| it.work.key == *key),
-            is_arriving: needed_by.iter().any(|it| is_arriving(it) == Some(true)),
-            needed_by,
-        })
+        works.templates(cluster, key).iter().any(|it| is_arriving(it) == Some(true))
     }
 
     fn placed_for(&self, template: &ObjectKey) -> BTreeSet<ObjectKey> {

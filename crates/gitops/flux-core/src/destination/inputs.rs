@@ -49,9 +49,7 @@ pub fn await_arrival(hub: &Context, reader: &Value) -> Option<Duration> {
     const PAUSE: Duration = Duration::from_millis(500);
     // Agents apply nothing during a recovery, which waits for the instances.
     let instance = Instance::of(reader).filter(|_| !hub.recovery.is_active())?;
-    let is_arriving = |key: &ObjectKey| {
-        hub.fleet.placed_on(key, instance.cluster).is_some_and(|it| it.is_arriving)
-    };
+    let is_arriving = |key: &ObjectKey| hub.fleet.is_arriving(key, instance.cluster);
     (!stages::is_handled(reader) && sharing::values_of(reader).iter().any(is_arriving))
         .then_some(PAUSE)
 }

@@ -10,6 +10,9 @@ use super::{Subject, chart::label_names};
 
 /// Call this for each object that the release deletes.
 pub(super) async fn free_claim(subject: &Subject, key: &ObjectKey) {
+    if !key.is_claim() {
+        return;
+    }
     let Subject { to, it: release, .. } = subject;
     let Ok(admitted) = to.admit(Change::Removal) else { return };
     let is_own = |hook: &Value| origin(hook) == Some(label_names(release));

@@ -11,7 +11,7 @@ use kogge_model::{ObjectKey, object, secrets::without_values};
 use kogge_owners::kinds;
 use kogge_plan::{Action, Change, Hook, Plan, Remark, list};
 use kogge_stages::fleet::flux_context;
-use kogge_state::{kinds::is_cluster, policies};
+use kogge_state::{context::Context, kinds::is_cluster, policies};
 use kogge_sync::data;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
@@ -55,12 +55,17 @@ pub(super) async fn render(
         HELM_RELEASE.matches(key) && hub.cache.value(key).is_some_and(|it| object::is_deleting(&it))
     };
     let deleted: Vec<ObjectKey> = sandbox.originals.keys().filter(is_deleted).cloned().collect();
-    let resource = HELM_RELEASE.resource();
-    let patch = json!({"metadata": {"finalizers": null}});
     for key in deleted {
-        sandbox.run(hub.client.merge(&resource, &key.namespace, &key.name, None, &patch)).await?;
+        sandbox.run(end_release(&hub, &key)).await?;
     }
     Ok(preview)
+}
+
+/// Ends a deleted HelmRelease in the copy, which runs no controller of releases.
+pub(super) async fn end_release(hub: &Context, key: &ObjectKey) -> Result<(), kogge_client::Error> {
+    let patch = json!({"metadata": {"finalizers": null}});
+    let resource = HELM_RELEASE.resource();
+    hub.client.merge(&resource, &key.namespace, &key.name, None, &patch).await.map(drop)
 }
 
 /// Adds the changes of instances to those of their clusters.

@@ -20,9 +20,8 @@ use kogge_owners::{
 use kogge_plan::{Plan, Remark, Revision};
 use kogge_stages::fleet::flux_context;
 use kogge_state::context::Context;
-use serde_json::json;
 
-use super::{PlanError, reader::Reader};
+use super::{PlanError, charts::end_release, reader::Reader};
 use crate::sandbox::Sandbox;
 
 /// Limits the depth of nested Kustomizations, and ends a fight between two of them.
@@ -257,18 +256,15 @@ impl<'a> GitSync<'a> {
 }
 
 /// Ends each leaving parent of the kind HelmRelease that a revert has brought back, so that its Kustomization creates
-/// the next one. The copy runs no controller of releases. `since` is a position in the sandbox's log.
+/// the next one. `since` is a position in the sandbox's log.
 async fn end_returned_releases(hub: &Context, sandbox: &mut Sandbox, since: usize) {
     let changed = sandbox.log[since..].iter().filter(|it| HELM_RELEASE.matches(&it.key));
     let mut returned: Vec<Owner> =
         changed.filter_map(|it| Owner::find(&hub.cache, &it.key)).collect();
     returned.retain(|it| it.is_deleting() && has_instances(&it.stored) && is_back_in_git(it));
-    let resource = HELM_RELEASE.resource();
-    let patch = json!({"metadata": {"finalizers": null}});
     for Owner { key, .. } in returned {
         // After a failure its Kustomization reports that it waits.
-        let _ =
-            sandbox.run(hub.client.merge(&resource, &key.namespace, &key.name, None, &patch)).await;
+        let _ = sandbox.run(end_release(hub, &key)).await;
     }
 }
 

@@ -17,7 +17,7 @@ use kogge_model::{
 use serde_json::Value;
 
 pub use self::{
-    general::{INSTEAD_OF_RESOURCE_SET, all_conditions, cause, general, is_stale},
+    general::{INSTEAD_OF_RESOURCE_SET, OPERATOR_GROUP, all_conditions, cause, general, is_stale},
     workloads::{is_serving, own_replicas},
 };
 use crate::{

@@ -9,9 +9,9 @@ use kogge_model::{
     well_known::RBAC_GROUP,
 };
 use kogge_owners::kinds;
+use kogge_sync::health::OPERATOR_GROUP;
 use serde_json::{Map, Value};
 
-pub const OPERATOR_GROUP: &str = "fluxcd.controlplane.io";
 pub const IMAGE_GROUP: &str = "image.toolkit.fluxcd.io";
 
 pub const SOURCE_CONTROLLER: &str = "source-controller";

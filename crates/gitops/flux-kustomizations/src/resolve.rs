@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kogge_client::{Error, Fault};
-use kogge_flux_core::{destination::Place, programs::OPERATOR_GROUP};
+use kogge_flux_core::destination::Place;
 use kogge_flux_sources::source::{self, INSTEAD_OF_BUCKET};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, Resource, object, secrets::without_values_of};
@@ -104,7 +104,7 @@ fn advice_for_missing(key: &ObjectKey, other_version: Option<Resource>) -> Strin
             "it is built into Kubernetes, so apply it with instances to clusters that have it"
         }
         (source::GROUP, "Bucket") => INSTEAD_OF_BUCKET,
-        (OPERATOR_GROUP, "ResourceSet" | "ResourceSetInputProvider") => {
+        (kogge_sync::health::OPERATOR_GROUP, "ResourceSet" | "ResourceSetInputProvider") => {
             kogge_sync::health::INSTEAD_OF_RESOURCE_SET
         }
         _ => "apply its CustomResourceDefinition first",

@@ -11,6 +11,9 @@ use super::{Health, State, by_progress, holds};
 
 pub const INSTEAD_OF_RESOURCE_SET: &str = "the hub expands no ResourceSets, so commit the output of flux-operator build resourceset -f FILE in its place";
 
+/// The API group of the Flux Operator.
+pub const OPERATOR_GROUP: &str = "fluxcd.controlplane.io";
+
 /// Conditions that are true for a healthy object.
 const GOOD: [&str; 12] = [
     condition::READY,
@@ -100,7 +103,7 @@ const PHASES: [(State, &str); 3] = [
 /// Returns the health of a custom resource. `None` if its status has no usual condition or phase.
 pub fn general(object: &Value) -> Option<Health> {
     let is_set = (kogge_model::object::group(object), text(object, "/kind"))
-        == ("fluxcd.controlplane.io", "ResourceSet");
+        == (OPERATOR_GROUP, "ResourceSet");
     if is_set && kogge_model::object::condition(object, condition::READY).is_none() {
         return Some(Health::new(
             State::InProgress,

@@ -28,6 +28,8 @@ pub struct Unsupported {
     ignored: Vec<String>,
     /// Whether an object that is no instance names a ServiceAccount for a cloud.
     has_account: bool,
+    /// The ways around the blocking fields.
+    advice: Vec<&'static str>,
 }
 
 impl Unsupported {
@@ -44,19 +46,22 @@ impl Unsupported {
             let is_set = |field: &&str| spec[field.trim_start_matches("spec.")].is_string();
             ignored = HARMLESS.into_iter().filter(is_set).map(str::to_owned).collect();
         }
-        if applies && [GIT, OCI, EXTERNAL].iter().all(|it| spec["sourceRef"]["kind"] != *it) {
+        // A Bucket is the only kind of source that the schemas allow and the hub lacks.
+        let mut advice = Vec::new();
+        if applies && [GIT, OCI, EXTERNAL].iter().all(|it| spec["sourceRef"]["kind"] != *it)
+            || kind == "HelmChart" && spec["sourceRef"]["kind"] == "Bucket"
+        {
             blocking.push("spec.sourceRef.kind".to_owned());
-        }
-        if kind == "HelmChart" && spec["sourceRef"]["kind"] == "Bucket" {
-            blocking.push("spec.sourceRef.kind".to_owned());
+            advice.push(INSTEAD_OF_BUCKET);
         }
         if kind == "ArtifactGenerator" {
             let sources = spec["sources"].as_array().into_iter().flatten().enumerate();
             let buckets = sources.filter(|(_, source)| source["kind"] == "Bucket");
+            advice.extend(buckets.clone().next().map(|_| INSTEAD_OF_BUCKET));
             blocking.extend(
                 buckets.map(|(index, _)| format!("spec.sources[{index}].kind: \"Bucket\"")),
             );
-            return Self { done: "built", blocking, ignored, has_account: false };
+            return Self { done: "built", blocking, ignored, has_account: false, advice };
         }
         if kind == "HelmRelease" {
             return Self::of_release(spec, blocking);
@@ -66,6 +71,7 @@ impl Unsupported {
             blocking,
             ignored,
             has_account: false,
+            advice,
         }
     }
 
@@ -94,11 +100,19 @@ impl Unsupported {
             let found = field.split('.').fold(spec, |at, name| &at[name]);
             (*found == value).then(|| format!("spec.{field}: {value}"))
         };
-        blocking.extend(with("chart.spec.sourceRef.kind", "Bucket".into()));
-        blocking.extend(with("chart.kind", OCI.into()));
+        let mut advice = Vec::new();
+        for (field, kind, way) in [
+            ("chart.spec.sourceRef.kind", "Bucket", INSTEAD_OF_BUCKET),
+            ("chart.kind", OCI, USE_CHART_REF),
+        ] {
+            if let Some(found) = with(field, kind.into()) {
+                blocking.push(found);
+                advice.push(way);
+            }
+        }
         ignored.extend(with("waitStrategy.name", "legacy".into()));
         ignored.extend(with("persistentClient", false.into()));
-        Self { done: "released", blocking, ignored, has_account: false }
+        Self { done: "released", blocking, ignored, has_account: false, advice }
     }
 
     /// Returns the reason why nothing is done, if a field blocks it.
@@ -107,16 +121,9 @@ impl Unsupported {
             if self.blocking.len() == 1 { ("is", "it is") } else { ("are", "they are") };
         let fields = self.blocking.join(", ");
         let done = self.done;
-        let is_own_repository = |field: &String| field.starts_with("spec.chart.kind");
-        // A Bucket is the only kind of source that the schemas allow and the hub lacks.
-        let has_bucket =
-            self.blocking.iter().any(|it| it.contains(".kind") && !is_own_repository(it));
-        let ways = [
-            self.has_account.then_some(cloud::ONLY_INSTANCES),
-            has_bucket.then_some(INSTEAD_OF_BUCKET),
-            self.blocking.iter().any(is_own_repository).then_some(USE_CHART_REF),
-        ];
-        let advice: String = ways.into_iter().flatten().flat_map(|it| ["; ", it]).collect();
+        let ways = self.has_account.then_some(cloud::ONLY_INSTANCES).into_iter();
+        let advice: String =
+            ways.chain(self.advice.iter().copied()).flat_map(|it| ["; ", it]).collect();
         (!self.blocking.is_empty()).then(|| {
             format!("{fields} {verb} not supported yet; nothing is {done} while {them} set{advice}")
         })

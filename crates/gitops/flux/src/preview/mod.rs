@@ -4,12 +4,13 @@
 //! cannot make a plan print a secret, and values that only a cluster has cause no difference.
 //!
 //! Reading order: `side` expands the instances of one version, and `releases` renders charts, with `release_input` and
-//! `kept`. This file pairs the results, with `fates` for those that stay, and `release_warnings`. `commits` lists the
+//! `kept`. This file pairs the results, with `cluster` for instances, `fates` for those that stay, and `release_warnings`. `commits` lists the
 //! commits between two revisions of a rollout. `recovery` compares the hub's version with the clusters instead, with
 //! `removals` for the deletions. `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the
 //! instances that replace templates.
 
 mod apply;
+mod cluster;
 pub mod commit_effect;
 mod commits;
 mod fates;
@@ -31,7 +32,7 @@ use std::{
 
 use kogge_api::{
     ObjectMeta,
-    flux::{HelmRelease, KustomizationSpec},
+    flux::HelmRelease,
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE},
 };
 use kogge_flux_core::{
@@ -40,21 +41,17 @@ use kogge_flux_core::{
     destination::{Place, inputs::inputs_on},
     parents::is_parent,
 };
-use kogge_flux_instances::is_taken_over;
-use kogge_flux_kustomizations::{Obstacle, deletes_objects};
+use kogge_flux_kustomizations::Obstacle;
 use kogge_flux_releases::{HookRun, source_of};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
-use kogge_sync::{
-    data::may_be_data,
-    removal::{Cause, Fate, Planned, Removal},
-};
+use kogge_sync::removal::Planned;
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    release_warnings::{hidden_values, kept_release, reinstall},
+    release_warnings::{hidden_values, reinstall},
     releases::{Rendered, Renderer},
     side::{Expanded, Owner, Side},
 };
@@ -65,9 +62,6 @@ pub use self::recovery::after_recovery;
 
 /// A plan has a minute, and needs a part of it for its templates.
 const TIME: Duration = Duration::from_secs(40);
-
-const STAYS: &str = "its policy selects no cluster, so its instance stays until another owner takes it over; \
-    the deletions after that are not planned";
 
 type Objects = BTreeMap<ObjectKey, Value>;
 
@@ -256,122 +250,8 @@ impl Preview {
         self.obstacles.extend(held.map(|it| (origin.clone(), Obstacle::Waits(it.text))));
     }
 
-    /// Records the hooks of an instance, and returns its objects.
-    fn add_hooks(&mut self, origin: &Origin, rendered: Rendered) -> [Objects; 2] {
-        self.hooks.extend(rendered.hooks.iter().map(|it| (origin.clone(), ObjectKey::of(it))));
-        rendered.objects
-    }
-
     fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Planned) {
         self.obstacles.extend(fate.warning(key).map(|it| (origin.clone(), Obstacle::Waits(it))));
-    }
-
-    /// Records the deletions of an uninstall. Returns the old objects that outlive it, and the new ones.
-    async fn add_reinstall(
-        &mut self,
-        origin: &Origin,
-        [old, new]: [Option<&Value>; 2],
-        both: &[Expanded; 2],
-        renderer: &mut Renderer<'_>,
-    ) -> Result<[Objects; 2], Obstacle> {
-        let uninstall = renderer.render([old, None], both, &origin.cluster).await?;
-        let install = renderer.render([None, new], both, &origin.cluster).await?;
-        let [mut before, _] = self.add_hooks(origin, uninstall);
-        let [_, after] = self.add_hooks(origin, install);
-        let all: Vec<&Value> = before.values().collect();
-        let removal = Removal { cause: Cause::Reinstall, ..Removal::default() };
-        let decided = fates::fates(renderer.hubs()[0], &removal, &BTreeSet::new(), &all, &all);
-        for (key, fate) in decided.iter().filter(|(key, _)| !after.contains_key(key)) {
-            self.add_warning(origin, key, fate);
-        }
-        let is_left = |key: &ObjectKey| {
-            matches!(decided[key].fate, Fate::Left(_)) && !after.contains_key(key)
-        };
-        before.retain(|key, _| !is_left(key));
-        let goes = |key: &ObjectKey, _: &mut Value| decided[key].deletes();
-        for (key, deleted) in before.extract_if(.., goes) {
-            let versions = [Some(deleted), None];
-            self.differences.push(Difference { origin: origin.clone(), key, versions });
-        }
-        Ok([before, after])
-    }
-
-    /// `given_up` has the parents whose instance stays, unless the planned owners take it over.
-    async fn add_cluster(
-        &mut self,
-        mut both: [Expanded; 2],
-        cluster: &str,
-        mut given_up: Vec<Origin>,
-        renderer: &mut Renderer<'_>,
-    ) {
-        let owners = both.iter().flat_map(|it| &it.owners);
-        let owners: BTreeMap<ObjectKey, Origin> =
-            owners.map(|(key, owner)| (key.clone(), owner.origin.clone())).collect();
-        let mut unknown = BTreeSet::new();
-        for (key, origin) in &owners {
-            let [old, new] = both.each_ref().map(|it| it.owners.get(key));
-            let hidden = hidden_values(new.map(|it| &it.manifest), renderer.sides, &both);
-            self.obstacles.extend(hidden.map(|it| (origin.clone(), it)));
-            // The failed version of a writer has no children.
-            let is_orphan = |side: &Expanded| old.or(new).is_some_and(|it| side.lacks_writer(it));
-            let failures = [old, new].map(|it| it.and_then(|owner| owner.failure.clone()));
-            if both.iter().any(is_orphan) || failures.iter().any(Option::is_some) {
-                unknown.insert(origin.owner.clone());
-                let found = news(failures, renderer.versions);
-                self.obstacles.extend(found.map(|it| (origin.clone(), it)));
-            } else if HELM_RELEASE.matches(key) {
-                let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
-                let warnings = [reinstall(versions), kept_release(versions)];
-                self.obstacles
-                    .extend(warnings.into_iter().flatten().map(|it| (origin.clone(), it)));
-                let rendered = match reinstall(versions) {
-                    None => {
-                        let rendered = renderer.render(versions, &both, &origin.cluster).await;
-                        rendered.map(|it| self.add_hooks(origin, it))
-                    }
-                    Some(_) => self.add_reinstall(origin, versions, &both, renderer).await,
-                };
-                match rendered {
-                    Ok(rendered) => {
-                        both.iter_mut()
-                            .zip(rendered)
-                            .for_each(|(side, objects)| side.add(origin, objects));
-                    }
-                    Err(obstacle) => self.obstacles.push((origin.clone(), obstacle)),
-                }
-            }
-        }
-        let decided = fates::on_cluster(renderer.hubs(), cluster, &both);
-        let [mut old, mut new] = both;
-        given_up.retain(|Origin { root, .. }| {
-            let own: Vec<_> =
-                old.objects.iter().filter(|(_, (origin, _))| origin.root == *root).collect();
-            let left =
-                own.iter().map(|&(key, _)| key.clone()).filter(|it| !new.objects.contains_key(it));
-            !is_taken_over(&left.collect::<Vec<_>>(), own.len(), may_be_data)
-        });
-        let stays = |it: &Origin| (it.clone(), Obstacle::Waits(STAYS.to_owned()));
-        self.obstacles.extend(given_up.iter().map(stays));
-        let keys: BTreeSet<ObjectKey> =
-            old.objects.keys().chain(new.objects.keys()).cloned().collect();
-        for key in keys {
-            let before = old.objects.remove(&key);
-            let after = new.objects.remove(&key);
-            let origins = || before.iter().chain(&after).map(|(origin, _)| origin);
-            let Some(origin) = origins().next_back().cloned() else { continue };
-            let is_unknown = origins().any(|it| unknown.contains(&it.owner));
-            let versions = [before, after].map(|it| it.map(|(_, manifest)| manifest));
-            let keeps_all =
-                given_up.iter().any(|it| it.root == origin.root) || !prunes(&origin, [&new, &old]);
-            let fate = decided.get(&key);
-            if let Some(fate) = fate.filter(|_| !is_unknown && !keeps_all) {
-                self.add_warning(&origin, &key, fate);
-            }
-            let stays = fate.is_some_and(|fate| keeps_all || !fate.deletes());
-            if !is_unknown && !stays && versions[0] != versions[1] {
-                self.differences.push(Difference { origin, key, versions });
-            }
-        }
     }
 }
 
@@ -384,26 +264,4 @@ fn generators(planned: &Expanded) -> impl Iterator<Item = (Origin, Obstacle)> {
     let why = "not fully planned: the files of its ArtifactGenerator are not compared";
     let all = planned.objects.iter().filter(|(key, _)| ARTIFACT_GENERATOR.matches(key));
     all.map(|(_, (origin, _))| (origin.clone(), Obstacle::Waits(why.to_owned())))
-}
-
-/// The obstacle that the change causes, or that hides its effect. An approval must not look harmless
-/// because both versions fail.
-fn news(failures: [Option<Obstacle>; 2], versions: Versions) -> Option<Obstacle> {
-    match failures {
-        [old, new] if old == new && versions == Versions::Newest => None,
-        [Some(Obstacle::Waits(why) | Obstacle::Fails(why)), None] => {
-            Some(Obstacle::Waits(format!("not planned, since its present version fails: {why}")))
-        }
-        [_, new] => new,
-    }
-}
-
-/// Whether an owner deletes any object that it no longer has.
-fn prunes(origin: &Origin, [new, old]: [&Expanded; 2]) -> bool {
-    let key = key_on(&origin.cluster, &origin.owner);
-    let spec = |side: &Expanded| {
-        KustomizationSpec::deserialize(&side.owners.get(&key)?.manifest["spec"]).ok()
-    };
-    let when_deleted = || spec(old).is_none_or(|last| deletes_objects(&last));
-    HELM_RELEASE.matches(&key) || spec(new).map_or_else(when_deleted, |next| next.prune)
 }

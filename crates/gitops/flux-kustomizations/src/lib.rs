@@ -5,7 +5,7 @@
 //! those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
-//! `pruning` carries out `prune`, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
+//! `pruning` carries out `prune` with `elsewhere`, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
 //! `root` reads the settings that Git has for a root, and `omissions` with `unknown_fields` leaves parts out.
 
 mod apply;
@@ -16,6 +16,7 @@ mod children;
 mod decide;
 mod deletion;
 mod dependencies;
+mod elsewhere;
 mod forecast;
 mod health;
 mod history;

@@ -40,7 +40,6 @@ spec:
   ports:
     - {name: https, port: 6443, targetPort: https}
     - {name: gossip-tcp, port: 7946, targetPort: gossip-tcp}
-    - {name: gossip-udp, port: 7946, targetPort: gossip-udp, protocol: UDP}
 ---
 # Source: kogge-hub/templates/service.yaml
 # This port has no authentication, so it stays off the load balancer.

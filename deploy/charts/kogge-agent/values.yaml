@@ -53,16 +53,23 @@ persistence:
   storageClass: ""
   existingClaim: ""
 
-# An agent needs no open port. Failover is more exact if three agents of the fleet have one.
+# An agent needs no open port. But a failover takes five minutes if no other agent observes this one,
+# and of two agents that observe each other, one needs the port. Open it for at least three.
 gossip:
   # HOST or HOST:PORT at which other members reach this agent. Default: detected, if they can.
   advertise: ""
-  # A Service for UDP and TCP.
+  # A LoadBalancer has only TCP, since those of AWS and Google get no address with two protocols.
+  # Gossip prefers UDP, and works without it.
   service:
     enabled: false
     type: LoadBalancer
     port: 7947
     annotations: {}
+    # Puts the UDP port into a second Service, NAME-gossip-udp. Both must get the same address, for
+    # example by your cloud's annotations.
+    udp:
+      enabled: false
+      annotations: {}
 
 # It needs the Prometheus Operator.
 serviceMonitor:

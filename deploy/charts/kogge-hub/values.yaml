@@ -14,22 +14,29 @@ etcd:
   # A Secret with the keys ca.crt, tls.crt and tls.key.
   existingSecret: ""
 
-# The Service of the API and the gossip. Gossip uses UDP and TCP.
+# The Service of the API and the gossip. A LoadBalancer has only TCP, since those of AWS and Google
+# get no address with two protocols. Gossip prefers UDP, and works without it.
 service:
   type: ClusterIP
   port: 6443
   gossipPort: 7946
-  # false for a load balancer that cannot mix protocols. Gossip then uses TCP.
+  # Gives a ClusterIP or a NodePort the UDP port too. A LoadBalancer keeps it if it has an address.
   gossipUDP: true
   annotations: {}
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
+  # Puts the UDP port into a second Service, NAME-gossip-udp. Both must get the same address, for
+  # example by your cloud's annotations.
+  udp:
+    enabled: false
+    annotations: {}
 
 # An Ingress for the host names in `names` and `tls.hosts`, on port 443. The controller must pass
 # TLS through, since agents authenticate with client certificates.
 ingress:
   enabled: false
   className: ""
+  # HAProxy's controller needs haproxy.org/ssl-passthrough: "true".
   annotations:
     nginx.ingress.kubernetes.io/ssl-passthrough: "true"
 

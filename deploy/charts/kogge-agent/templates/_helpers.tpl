@@ -95,3 +95,44 @@ preferredDuringSchedulingIgnoredDuringExecution:
 {{- $value := get $rbac (last .) | toString -}}
 {{- if or (eq $value "true") (and (eq $value "auto") (not $rbac.resources) (not $rbac.namespaces)) }}true{{ end -}}
 {{- end }}
+
+{{/*
+Renders "true" if the Service of this name may have UDP beside TCP. A LoadBalancer that has an address
+with both keeps both, since its cloud might replace it after a change of its protocols.
+*/}}
+{{- define "kogge-agent.mixesProtocols" -}}
+{{- $service := .service -}}
+{{- if not (dig "udp" "enabled" false $service) -}}
+{{- if ne $service.type "LoadBalancer" -}}
+true
+{{- else -}}
+{{- $installed := lookup "v1" "Service" .namespace .name -}}
+{{- if dig "status" "loadBalancer" "ingress" list $installed -}}
+{{- range $installed.spec.ports }}{{ if eq .protocol "UDP" }}true{{ end }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A Service for the leader's gossip, without its ports. */}}
+{{- define "kogge-agent.gossipService" -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .name }}
+  namespace: {{ .root.Release.Namespace | quote }}
+  labels:
+    {{- include "kogge-agent.labels" .root | nindent 4 }}
+  {{- with .annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .root.Values.gossip.service.type }}
+  selector:
+    {{- include "kogge-agent.selector" .root | nindent 4 }}
+    {{- if include "kogge-agent.standby" .root }}
+    # The leader sets this label on its pod.
+    kogge.dev/leader: {{ include "kogge-agent.name" .root | quote }}
+    {{- end }}
+{{- end }}

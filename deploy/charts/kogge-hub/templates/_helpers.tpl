@@ -80,3 +80,48 @@ resources:
   requests:
     storage: {{ .Values.persistence.size }}
 {{- end }}
+
+{{/*
+Renders "true" if the Service of this name may have UDP beside TCP. A LoadBalancer that has an address
+with both keeps both, since its cloud might replace it after a change of its protocols.
+*/}}
+{{- define "kogge-hub.mixesProtocols" -}}
+{{- $service := .service -}}
+{{- if not (dig "udp" "enabled" false $service) -}}
+{{- if ne $service.type "LoadBalancer" -}}
+true
+{{- else -}}
+{{- $installed := lookup "v1" "Service" .namespace .name -}}
+{{- if dig "status" "loadBalancer" "ingress" list $installed -}}
+{{- range $installed.spec.ports }}{{ if eq .protocol "UDP" }}true{{ end }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A Service that agents reach, without its ports. */}}
+{{- define "kogge-hub.publicService" -}}
+{{- $service := .root.Values.service -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .name }}
+  namespace: {{ .root.Release.Namespace | quote }}
+  labels:
+    {{- include "kogge-hub.labels" .root | nindent 4 }}
+  {{- with .annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $service.type }}
+  {{- with $service.loadBalancerClass }}
+  loadBalancerClass: {{ quote . }}
+  {{- end }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  selector:
+    {{- include "kogge-hub.selector" .root | nindent 4 }}
+{{- end }}

@@ -1,32 +1,19 @@
 {{- with .Values.service }}
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ include "kogge-hub.name" $ }}
-  namespace: {{ $.Release.Namespace | quote }}
-  labels:
-    {{- include "kogge-hub.labels" $ | nindent 4 }}
-  {{- with .annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  type: {{ .type }}
-  {{- with .loadBalancerClass }}
-  loadBalancerClass: {{ quote . }}
-  {{- end }}
-  {{- with .loadBalancerSourceRanges }}
-  loadBalancerSourceRanges:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  selector:
-    {{- include "kogge-hub.selector" $ | nindent 4 }}
+{{- $name := include "kogge-hub.name" $ }}
+{{- $isMixed := include "kogge-hub.mixesProtocols" (dict "service" . "namespace" $.Release.Namespace "name" $name) }}
+{{- include "kogge-hub.publicService" (dict "root" $ "name" $name "annotations" .annotations) | nindent 0 }}
   ports:
     - {name: https, port: {{ int .port }}, targetPort: https}
     - {name: gossip-tcp, port: {{ int .gossipPort }}, targetPort: gossip-tcp}
-    {{- if .gossipUDP }}
+    {{- if and .gossipUDP $isMixed }}
     - {name: gossip-udp, port: {{ int .gossipPort }}, targetPort: gossip-udp, protocol: UDP}
     {{- end }}
+{{- if dig "udp" "enabled" false . }}
+---
+{{ include "kogge-hub.publicService" (dict "root" $ "name" (printf "%s-gossip-udp" $name) "annotations" .udp.annotations) }}
+  ports:
+    - {name: gossip-udp, port: {{ int .gossipPort }}, targetPort: gossip-udp, protocol: UDP}
+{{- end }}
 {{- end }}
 ---
 # This port has no authentication, so it stays off the load balancer.

@@ -1,7 +1,7 @@
 # Every optional part of the hub's chart.
 names: [hub.example.com, 192.0.2.1]
 bindAddress: "::"
-service: {type: LoadBalancer, loadBalancerSourceRanges: [192.0.2.0/24], annotations: {a: b}}
+service: {type: LoadBalancer, loadBalancerSourceRanges: [192.0.2.0/24], annotations: {a: b}, udp: {enabled: true}}
 ingress: {enabled: true, className: nginx}
 gossip: {advertise: "gossip.example.com:7946"}
 tls: {existingSecret: public, hosts: [console.example.com]}

@@ -1,5 +1,6 @@
 //! Helm, the charts of the built binary, and pods without a kubelet.
 
+mod balancers;
 mod pod;
 mod sandbox;
 pub mod scenario;

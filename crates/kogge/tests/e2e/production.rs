@@ -7,6 +7,7 @@
 use std::{env, fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_engine::recovery::{self, Recovering};
 use kogge_testkit::{
     Api, Hub, Printed, Process, agent, git, kubectl,
     programs::{has_one_of, kogge_path},
@@ -17,7 +18,7 @@ use serde_json::json;
 use crate::{
     flux::notify::server::Server,
     people::issuer::{Issuer, Key},
-    pulled::Member,
+    pulled::{Member, now},
     support::path,
 };
 
@@ -49,7 +50,9 @@ impl Reader<'_> {
         let (_, rest) = self.page.split_once(&format!("\n## {section}. ")).unwrap();
         let text = rest.split("\n## ").next().unwrap();
         let mut agents = Vec::new();
-        for block in text.split("```").skip(1).step_by(2) {
+        // The judge on real nodes runs the block with Helm.
+        let blocks = text.split("```").skip(1).step_by(2);
+        for block in blocks.filter(|it| !it.starts_with("sh\nhelm install ")) {
             assert!(!block.contains("example"), "the test lacks a server for {block}");
             if let Some(file) = block.strip_prefix("yaml\n# ") {
                 let (name, content) = file.split_once('\n').unwrap();
@@ -167,6 +170,19 @@ fn check_bad_release(reader: &Reader<'_>, chat: &Server, staging: &Api) {
     staging.lacks("deploy web -n default");
 }
 
+/// The admin kubeconfig needs rights on the clusters for the list of changes.
+fn check_recovery(hub: &mut Hub) {
+    hub.stop();
+    let mark = Recovering { since: now(), why: "the hub was restored".into(), epoch: 0 };
+    recovery::mark(&hub.data().join("hub"), &mark).unwrap();
+    hub.restart();
+    for cluster in ["staging", "prod-eu"] {
+        hub.api.shows(["get", "cluster", cluster], "HubRecovering");
+    }
+    hub.api.kogge("identity recovered --dry-run").ok();
+    hub.api.kogge("identity recovered").ok();
+}
+
 #[test]
 fn a_fleet_is_set_up_for_production_as_the_guide_shows() {
     if !has_one_of(&["git"]) {
@@ -179,7 +195,7 @@ fn a_fleet_is_set_up_for_production_as_the_guide_shows() {
     issuer.serve(&key);
     let login = format!("Basic {}", STANDARD.encode("git:read-only"));
     let git_host = git::Server::start(home.to_owned(), Some(&login));
-    let Some(hub) = hub_or_skip(home, &issuer, &git_host) else { return };
+    let Some(mut hub) = hub_or_skip(home, &issuer, &git_host) else { return };
     let Some(store) = Moto::start_or_skip() else { return };
     store.create_bucket("fleet-backups");
     fs::write(home.join("aws.ini"), s3::CREDENTIALS).unwrap();
@@ -220,4 +236,5 @@ fn a_fleet_is_set_up_for_production_as_the_guide_shows() {
     let migration = "job migrate -n shop -o jsonpath={.spec.template.spec.containers[0].image}";
     assert_eq!(production.api.get(migration), "nginx:1.29");
     assert_eq!(production.api.get("deploy web -n shop -o jsonpath={.metadata.generation}"), "1");
+    check_recovery(&mut hub);
 }

@@ -56,8 +56,7 @@ fn checks(hub: &Hub, cluster: &Cluster, diagnosis: &Fact<Diagnosis>, now: Timest
     }
     if cluster.status.agent.as_ref().is_some_and(|it| it.has_ephemeral_state) {
         let lost = "the agent would lose its desired state with its pod, and repair nothing until the hub answers";
-        let fix =
-            "set persistence.enabled in the agent's chart: docs/operations/high-availability.md";
+        let fix = "accept that, or give up the standby agent for persistence.enabled in its chart: docs/operations/high-availability.md";
         checks.push(("desired-state", warning(lost, fix)));
     }
     checks

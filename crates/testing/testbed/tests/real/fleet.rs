@@ -265,7 +265,7 @@ fn report(start: Instant, name: &str) {
 }
 
 #[expect(clippy::disallowed_methods, reason = "other processes run in real time")]
-fn now() -> Instant {
+pub fn now() -> Instant {
     Instant::now()
 }
 

@@ -9,6 +9,7 @@ mod database;
 mod green;
 mod nodes;
 mod package;
+mod production;
 mod recovery;
 mod regions;
 mod releases;

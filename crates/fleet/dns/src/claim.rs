@@ -135,10 +135,11 @@ impl Claim {
     /// The stored terms stay while a member has them, so the order of reports decides nothing.
     pub(crate) fn spec(&self, name: &str, lead: &Offer) -> DnsNameSpec {
         let members = self.offers.iter().filter(|it| self.is_member(it, lead));
-        let offered: Vec<&Terms> = members.filter_map(|it| it.terms.as_ref()).collect();
         let stored = self.stored.as_ref().map(terms_of);
+        let offered = members.filter_map(|it| it.terms.as_ref());
+        let offered: Vec<Terms> = offered.map(|it| it.settled(stored.as_ref())).collect();
         let kept = stored.as_ref().filter(|it| offered.is_empty() || offered.contains(it));
-        let Terms { ttl, prefer } = kept.or(offered.first().copied()).cloned().unwrap_or_default();
+        let Terms { ttl, prefer, .. } = kept.or(offered.first()).cloned().unwrap_or_default();
         DnsNameSpec {
             name: name.to_owned(),
             object: self.object.clone(),
@@ -151,5 +152,5 @@ impl Claim {
 }
 
 pub fn terms_of(stored: &DnsName) -> Terms {
-    Terms { ttl: stored.spec.ttl, prefer: stored.spec.prefer.clone() }
+    Terms { ttl: stored.spec.ttl, prefer: stored.spec.prefer.clone(), has_default_ttl: false }
 }

@@ -3,12 +3,13 @@
 //! Reading order follows a name. [`settings`] reads its annotations. An agent finds its [`Entrance`]
 //! among the cluster's [`Objects`]. On the hub, [`decide`] chooses the owner, [`claim`] the instances that
 //! share the name, and [`listing`] the clusters, which [`records`] writes for external-dns. [`contact`]
-//! decides whose reports count, and [`moves`] has the wait before pods stop.
+//! decides whose reports count, [`delivery`] when clients have a change, and [`moves`] when pods may stop.
 //! The invariants are in docs/internals/failover.md.
 
 pub mod claim;
 pub mod contact;
 pub mod decide;
+pub mod delivery;
 mod entrance;
 pub mod listing;
 pub mod moves;

@@ -6,7 +6,7 @@ use kogge_api::{
 };
 use kogge_model::ObjectKey;
 
-use crate::decide::DEFINITION_MISSING;
+use crate::decide::{DEFINITION_MISSING, REFUSED};
 
 /// A template on one cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +54,8 @@ pub fn wait(name: &DnsName, cluster: &str, needs_successor: bool) -> Option<Stri
         needs_successor.then(|| format!("no cluster but {cluster} serves {name}"))
     } else if let Some(end) = own.cached_until {
         Some(format!("clients may resolve {name} to {cluster} until {end:.0}"))
+    } else if status.conditions.iter().any(|it| it.reason == REFUSED) {
+        own.is_cached.then(|| format!("the DNS provider refuses to take {cluster} out of {name}"))
     } else {
         own.is_cached.then(|| format!("external-dns has not read that {name} has left {cluster}"))
     }

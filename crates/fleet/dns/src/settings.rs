@@ -18,7 +18,10 @@ pub(crate) const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
 /// Stands for `*` in the name of an object.
 pub(crate) const WILDCARD: &str = "wild--card";
 
-const DEFAULT_TTL: u32 = 30;
+/// Cloudflare refuses a shorter one.
+const DEFAULT_TTL: u32 = 60;
+/// The default of earlier versions. Their names keep it.
+const FORMER_DEFAULT_TTL: u32 = 30;
 /// A move waits twice as long.
 const LONGEST_TTL: u32 = 3_600;
 /// The names of the hub's objects add a hash, and external-dns adds a prefix for its TXT records.
@@ -31,6 +34,9 @@ const MOST_ENTRIES: usize = 50;
 pub struct Terms {
     pub ttl: u32,
     pub prefer: Vec<String>,
+    /// No annotation has set the TTL.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_default_ttl: bool,
 }
 
 /// An annotation that cannot have its effect.
@@ -45,10 +51,18 @@ impl Terms {
     /// A value with a [`Fault`] counts as missing.
     pub fn of(object: &Value) -> Self {
         let prefer = entries(object, PREFER).filter(|it| is_term(it)).take(MOST_ENTRIES);
+        let ttl = object::annotation(object, TTL).and_then(parse_ttl);
         Self {
-            ttl: object::annotation(object, TTL).and_then(parse_ttl).unwrap_or(DEFAULT_TTL),
+            ttl: ttl.unwrap_or(DEFAULT_TTL),
             prefer: prefer.map(str::to_owned).collect(),
+            has_default_ttl: ttl.is_none(),
         }
+    }
+
+    /// The terms that a name gets from these, if it has the `stored` ones.
+    pub(crate) fn settled(&self, stored: Option<&Self>) -> Self {
+        let kept = stored.filter(|it| self.has_default_ttl && it.ttl == FORMER_DEFAULT_TTL);
+        Self { ttl: kept.unwrap_or(self).ttl, prefer: self.prefer.clone(), has_default_ttl: false }
     }
 
     pub(crate) fn is_valid(&self) -> bool {

@@ -13,9 +13,10 @@ use kogge_api::{
     dns::{DnsName, ENDPOINT, KIND},
     tenant,
 };
-use kogge_client::Error;
+use kogge_client::{Error, encode};
 use kogge_dns::{
     decide::{Effect, decide},
+    delivery::is_refused,
     settings::{NAMES, published_by},
 };
 use kogge_engine::{
@@ -25,7 +26,10 @@ use kogge_engine::{
     links::Links,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_model::{
+    ObjectKey, Resource, locks, object,
+    well_known::{CLUSTER_LABEL, SYSTEM_NAMESPACE},
+};
 use kogge_state::{
     context::Shared,
     kinds::{is_cluster, is_usage_only},
@@ -40,7 +44,7 @@ const TARGETS_CHANGED: &str = "TargetsChanged";
 
 /// The time between two checks while a name waits for something that sends no event.
 const CHECK: Duration = Duration::from_secs(1);
-/// Finds the changes of works, sources and pods' labels.
+/// Finds the changes of works, sources and pods' labels, and the Events of external-dns.
 const RESYNC: Duration = Duration::from_secs(30);
 
 pub struct DnsController {
@@ -101,6 +105,15 @@ impl DnsController {
         };
         self.hub.revisions.reached(&written).await;
         Ok(written)
+    }
+
+    /// The hub's own Events about a DNSEndpoint. The cache has no Events.
+    async fn events_of(&self, endpoint: &Value) -> Result<Value, Error> {
+        let path = Resource::events().path(SYSTEM_NAMESPACE, None);
+        let labels = encode(&format!("!{CLUSTER_LABEL}"));
+        let fields = encode(&format!("involvedObject.uid={}", object::uid(endpoint)));
+        let path = format!("{path}?labelSelector={labels}&fieldSelector={fields}");
+        Ok(serde_json::from_str(&self.hub.client.raw(&path).await?).unwrap_or_default())
     }
 
     /// Returns whether any input is new. Its change may have come just before this call.
@@ -171,9 +184,13 @@ impl Controller for DnsController {
         }
         let mentions: Vec<_> = locks::lock(&self.mentions).referrers(key).cloned().collect();
         let mut reading = Reading::new(&self.hub, &self.reports, &key.name);
-        let seen = reading.observe(&mentions);
+        let mut seen = reading.observe(&mentions);
         let is_in_use = !reading.inputs.is_empty();
         let is_unsettled = self.record_inputs(key, reading.inputs) || reading.is_waiting;
+        if let Some(endpoint) = &seen.endpoint {
+            let events = self.events_of(endpoint).await?;
+            seen.is_refused = is_refused(object::items(&events, "/items"), seen.now);
+        }
         let plan = decide(&seen);
         for effect in plan.effects {
             self.apply(effect).await?;

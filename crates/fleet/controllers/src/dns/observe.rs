@@ -123,6 +123,7 @@ impl<'a> Reading<'a> {
             clusters,
             has_definition: definition.is_some(),
             endpoint,
+            is_refused: false,
             still_served,
             foreign: endpoints.chain([&own]).find(is_foreign).cloned(),
         }

@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use crate::{
     claim::Claim,
+    delivery::{Delivery, expire_caches},
     listing::{self, RETURN_TIME},
     records,
 };
@@ -28,9 +29,12 @@ const NAME_RELEASED: &str = "NameReleased";
 const NO_CLUSTER_SERVES: &str = "NoClusterServes";
 const NOT_READ: &str = "NotRead";
 const PUBLISHED: &str = "Published";
+pub(crate) const REFUSED: &str = "RefusedByProvider";
 
 /// A name outlives its claim by this time, so that an object that is created again keeps it.
 const RELEASE_TIME: SignedDuration = SignedDuration::from_secs(60);
+/// A refusal follows the read within this time as a rule, and its Event wakes no controller.
+const PROVIDER_TIME: SignedDuration = SignedDuration::from_secs(5);
 const MOST_NAMED: usize = 5;
 
 /// All that the hub has about one name.
@@ -43,6 +47,8 @@ pub struct Observed {
     /// The hub serves the kind DNSEndpoint.
     pub has_definition: bool,
     pub endpoint: Option<Value>,
+    /// external-dns reports that the provider refuses a change of the DNSEndpoint.
+    pub is_refused: bool,
     /// A user's own DNSEndpoint with addresses for the name.
     pub foreign: Option<ObjectKey>,
     /// The published addresses at which a cluster may still have the object.
@@ -63,6 +69,20 @@ impl Observed {
             self.endpoint.as_ref().is_some_and(|it| records::leads_to(it, &claim.object));
         self.is_of_last_owner(claim)
             || !self.is_restored() && (self.still_served.is_empty() || has_object)
+    }
+
+    fn delivery(&self, wanted: Option<&Value>) -> Delivery {
+        let pair = self.endpoint.as_ref().zip(wanted);
+        if !self.has_definition {
+            Delivery::Read
+        } else if self.is_refused {
+            Delivery::Refused
+        } else if pair.is_some_and(|(old, new)| old["spec"] == new["spec"] && records::is_read(old))
+        {
+            Delivery::Read
+        } else {
+            Delivery::Unread
+        }
     }
 
     fn is_restored(&self) -> bool {
@@ -104,17 +124,17 @@ pub fn decide(seen: &Observed) -> Plan {
         let ready = if owner.is_some_and(|it| it.key == claim.key) {
             list_clusters(seen, claim, &mut next);
             endpoint = records::endpoint(&next);
-            let pair = seen.endpoint.as_ref().zip(endpoint.as_ref());
-            let is_read =
-                pair.is_some_and(|(old, new)| old["spec"] == new["spec"] && records::is_read(old));
-            expire_caches(&mut next, is_read || !seen.has_definition, seen.now);
-            plan.next_check = next_check(&next, seen.now);
-            of_owner(seen, claim, &next, is_read)
+            let delivery = seen.delivery(endpoint.as_ref());
+            expire_caches(&mut next, delivery, seen.now);
+            of_owner(seen, claim, &next, delivery)
         } else {
             let record = seen.foreign.clone().unwrap_or_else(|| records::endpoint_key(&seen.name));
             of_rival(claim, owner.map_or(&record, |it| &it.object))
         };
         set_condition(&mut next.status.conditions, ready, seen.now);
+        if next.status.is_owner {
+            plan.next_check = next_check(&next, seen.now);
+        }
         if claim.stored.as_ref() != Some(&next) {
             let effects = if next.status.is_owner { &mut plan.effects } else { &mut of_rivals };
             effects.push(Effect::WriteName(Box::new(next)));
@@ -185,24 +205,17 @@ fn list_clusters(seen: &Observed, claim: &Claim, next: &mut DnsName) {
     next.status.points_to = listed.join(",");
 }
 
-/// The first TTL is for the provider, since a read by external-dns proves no write.
-fn expire_caches(name: &mut DnsName, is_read: bool, now: Timestamp) {
-    let end = now + SignedDuration::from_secs(2 * i64::from(name.spec.ttl));
-    for cluster in name.status.clusters.iter_mut().filter(|it| it.is_cached) {
-        cluster.cached_until = cluster.cached_until.or(is_read.then_some(end));
-        cluster.is_cached = cluster.cached_until.take_if(|it| now >= *it).is_none();
-    }
-}
-
 fn next_check(DnsName { status, .. }: &DnsName, now: Timestamp) -> Option<Timestamp> {
     let unlisted = status.clusters.iter().filter(|it| !it.state.is_listed());
     let times =
         unlisted.flat_map(|row| [row.cached_until, row.ready_since.map(|it| it + RETURN_TIME)]);
     let release = status.released_at.map(|it| it + RELEASE_TIME);
-    times.chain([release]).flatten().filter(|it| *it > now).min()
+    let published = status.conditions.iter().find(|it| it.reason == PUBLISHED);
+    let answer = published.and_then(|it| it.last_transition_time).map(|it| it + PROVIDER_TIME);
+    times.chain([release, answer]).flatten().filter(|it| *it > now).min()
 }
 
-fn of_owner(seen: &Observed, claim: &Claim, next: &DnsName, is_read: bool) -> Condition {
+fn of_owner(seen: &Observed, claim: &Claim, next: &DnsName, delivery: Delivery) -> Condition {
     let listed = list(next.status.listed().map(|it| &it.name), MOST_NAMED);
     let failed = |reason: &str, message: String| Condition::new(READY, false, reason, message);
     if !seen.has_definition {
@@ -213,11 +226,16 @@ fn of_owner(seen: &Observed, claim: &Claim, next: &DnsName, is_read: bool) -> Co
         failed(NAME_RELEASED, format!("is no longer claimed, and ends at {end:.0}"))
     } else if next.status.points_to.is_empty() {
         failed(NO_CLUSTER_SERVES, "is not published, since no cluster serves it".to_owned())
+    } else if delivery == Delivery::Refused {
+        let message = format!(
+            "should point to {listed}, but the provider refuses that; see external-dns's log"
+        );
+        failed(REFUSED, message)
     } else if next.status.listed().all(|it| it.ready_since.is_none()) {
         failed(NO_CLUSTER_SERVES, format!("still points to {listed}, since no cluster serves it"))
     } else if let Some(why) = refusal(claim) {
         failed(reason::OUTSIDE_TENANT_POLICY, format!("points to {listed}, but {why}"))
-    } else if is_read {
+    } else if delivery == Delivery::Read {
         Condition::new(READY, true, PUBLISHED, format!("points to {listed}"))
     } else {
         let message = format!("points to {listed} once external-dns has read its DNSEndpoint");

@@ -5,7 +5,7 @@ use super::*;
 use crate::{
     claim::Offer,
     listing::{Health, Sight},
-    settings::Terms,
+    settings::{PREFER, TTL, Terms},
 };
 
 /// The address also names the cluster. `inputs` is `PATH@REFERENCE`.
@@ -16,7 +16,7 @@ fn offer(address: &str, inputs: &str, created: i64) -> Offer {
         created: Timestamp::from_second(created).unwrap(),
         origin: origin.to_owned(),
         reference: reference.to_owned(),
-        terms: Some(Terms { ttl: 10, prefer: Vec::new() }),
+        terms: Some(Terms { ttl: 10, ..Terms::default() }),
         sight: Some(Sight::new(address, health)),
         ..Offer::default()
     }
@@ -100,24 +100,65 @@ fn instances_share_a_name_through_a_new_tag_and_staging_never_stands_in() {
     assert_eq!(after(&mut seen, 0), "AAAA[::1,::2]");
 }
 
-#[test]
-fn withdrawal_ends_two_ttls_after_external_dns_has_read_it() {
+fn read(seen: &mut Observed) {
+    seen.endpoint.as_mut().unwrap()["status"] = json!({"observedGeneration": 0});
+}
+
+fn is_cached_after(seen: &mut Observed, seconds: i64) -> bool {
+    after(seen, seconds);
+    seen.claims[0].held().unwrap().status.clusters.iter().any(|it| it.is_cached)
+}
+
+/// The first address has been in the records, and external-dns has not read that it has left.
+fn withdrawn(addresses: [&str; 2]) -> Observed {
     let mut seen = start();
-    let is_cached_after = |seen: &mut Observed, seconds| {
-        after(seen, seconds);
-        seen.claims[0].held().unwrap().status.on("::2").unwrap().is_cached
-    };
-    let read = |seen: &mut Observed| {
-        seen.endpoint.as_mut().unwrap()["status"] = json!({"observedGeneration": 0});
-    };
-    seen.claims[0].offers = ["::1", "::2"].map(|it| offer(it, "", 0)).into();
+    seen.claims[0].offers = addresses.map(|it| offer(it, "", 0)).into();
     after(&mut seen, 0);
     read(&mut seen);
-    seen.claims[0].offers.pop();
+    seen.claims[0].offers.remove(0);
     assert!(is_cached_after(&mut seen, 0) && is_cached_after(&mut seen, 999));
+    seen
+}
+
+#[test]
+fn withdrawal_ends_two_ttls_after_its_read_or_two_minutes_for_a_host_name() {
+    for (addresses, seconds) in [(["::1", "::2"], 20), (["a.lb.org", "b.lb.org"], 120)] {
+        let mut seen = withdrawn(addresses);
+        read(&mut seen);
+        assert!(is_cached_after(&mut seen, 0) && is_cached_after(&mut seen, seconds - 1));
+        assert!(!is_cached_after(&mut seen, 1));
+    }
+}
+
+#[test]
+fn refused_withdrawal_starts_again_when_the_provider_accepts_it() {
+    let mut seen = withdrawn(["::1", "::2"]);
     read(&mut seen);
+    after(&mut seen, 0);
+    seen.is_refused = true;
+    assert!(is_cached_after(&mut seen, 20) && is_cached_after(&mut seen, 999));
+    assert_eq!(seen.claims[0].held().unwrap().status.conditions[0].reason, REFUSED);
+    seen.is_refused = false;
     assert!(is_cached_after(&mut seen, 0) && is_cached_after(&mut seen, 19));
     assert!(!is_cached_after(&mut seen, 1));
+}
+
+#[test]
+fn name_keeps_the_former_default_ttl_until_an_annotation_sets_another() {
+    let ttl_with = |seen: &mut Observed, annotations: Value| {
+        let terms = Some(Terms::of(&json!({"metadata": {"annotations": annotations}})));
+        seen.claims[0].offers = vec![Offer { terms, ..offer("::1", "", 0) }];
+        after(seen, 0);
+        seen.endpoint.as_ref().unwrap()["spec"]["endpoints"][0]["recordTTL"].clone()
+    };
+    let mut seen = start();
+    assert_eq!(ttl_with(&mut seen, json!({})), 60);
+    seen.claims[0].stored.as_mut().unwrap().spec.ttl = 30;
+    assert_eq!(ttl_with(&mut seen, json!({})), 30);
+    assert_eq!(ttl_with(&mut seen, json!({PREFER: "eu"})), 30);
+    assert_eq!(ttl_with(&mut seen, json!({TTL: "60"})), 60);
+    assert_eq!(ttl_with(&mut seen, json!({TTL: "5"})), 5);
+    assert_eq!(ttl_with(&mut seen, json!({})), 60);
 }
 
 #[test]

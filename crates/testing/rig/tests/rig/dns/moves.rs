@@ -2,7 +2,7 @@
 
 use kogge_plan::{Request, maintenance::Step};
 
-use super::Site;
+use super::{NAME, STATE, Site};
 use crate::maintenance::{DRAIN, maintenance, take};
 
 const MAIN_AND_SPARE: &str = "clusterAffinities: [{affinityName: main, clusterNames: [member1]}, \
@@ -144,4 +144,29 @@ fn drain_counts_neither_on_a_drained_cluster_nor_a_name_without_pods() {
     site.hub.scale("deployment web -n shop", 0);
     site.pass(5);
     assert!(!is_stranded(&site));
+}
+
+#[test]
+fn move_waits_while_the_provider_refuses_the_change() {
+    let report = |site: &Site, reason: &str, second: u8| {
+        let uid = site
+            .hub
+            .get(format!("dnsendpoint {NAME} -n kogge-system -o jsonpath={{.metadata.uid}}"));
+        site.hub.apply(format!(
+            "{{apiVersion: events.k8s.io/v1, kind: Event, metadata: {{name: e{second}, namespace: kogge-system}},
+              regarding: {{namespace: kogge-system, name: {NAME}, uid: '{uid}'}}, reason: {reason}, type: Normal,
+              action: Updated, reportingController: external-dns, reportingInstance: crd,
+              eventTime: '2026-01-01T00:00:0{second}.000000Z'}}"
+        ));
+    };
+    let mut site = Site::with_templates(&on("member1, member2"));
+    site.place(&on("member2"));
+    site.pass(3);
+    report(&site, "RecordError", 1);
+    site.pass(60);
+    site.hub.shows(STATE, "RefusedByProvider");
+    site.hub.shows(BINDING, "the DNS provider refuses to take member1 out of shop.example.com");
+    assert_eq!(site.serving(), "12");
+    report(&site, "RecordReady", 2);
+    ends_on(&mut site, "2", 50);
 }

@@ -9,7 +9,7 @@ options {
     recursion no;
     notify no;
     dnssec-validation no;
-    pid-file none;
+    pid-file "pid";
     session-keyfile none;
 };
 controls {};
@@ -25,5 +25,7 @@ $TTL 60
 @  SOA ns admin 1 60 60 60 60
 @  NS  ns
 ns A   127.0.0.1
+$GENERATE 1-9 10-98-1-$ A 10.98.1.$
+$GENERATE 1-9 10-98-2-$ A 10.98.2.$
 ZONE
 exec chroot bind /usr/bin/named -g -n 1 -c named.conf

@@ -4,6 +4,8 @@
 //! dials `eu`, and `us` has an agent. `web` is a template on both, `till` has an instance on both, and
 //! `solo` is a template on `eu` with `us` as its spare.
 
+mod providers;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -135,12 +137,14 @@ fn drain_and_undo(fleet: &mut Fleet) -> Result<()> {
         wait_without_pods(fleet, "us", "solo")
     })?;
     throughout(TTL, || check_usual_records(fleet))?;
-    for client in clients {
-        let log = client.log();
-        let (served, lost): (Vec<_>, Vec<_>) = log.lines().partition(|it| *it == "ok");
-        eprintln!("{}: {} requests have succeeded", client.name(), served.len());
-        ensure!(served.len() > 100 && lost.is_empty(), "{} has lost {lost:?}", client.name());
-    }
+    clients.iter().try_for_each(check_requests)
+}
+
+fn check_requests(client: &Process) -> Result<()> {
+    let log = client.log();
+    let (served, lost): (Vec<_>, Vec<_>) = log.lines().partition(|it| *it == "ok");
+    eprintln!("{}: {} requests have succeeded", client.name(), served.len());
+    ensure!(served.len() > 100 && lost.is_empty(), "{} has lost {lost:?}", client.name());
     Ok(())
 }
 
@@ -183,6 +187,15 @@ fn kill_a_cluster(fleet: &mut Fleet) -> Result<()> {
 
 #[test]
 fn names_follow_a_drain_and_a_death_but_no_hub_that_is_cut_off() {
+    play(&[
+        ("two templates and an instance get their names", |it| deploy(it)),
+        ("no request is lost in a drain and its undoing", drain_and_undo),
+        ("a hub that is cut off changes no record", cut_off_the_hub),
+        ("a killed cluster leaves the records", kill_a_cluster),
+    ]);
+}
+
+fn play(scenes: &[(&str, Scene)]) {
     let Some(binary) = fleet::binary() else { return };
     let Some(folder) = programs("KOGGE_EXTERNAL_DNS") else { return };
     let Some(mut fleet) = Fleet::start(&["eu", "us"].map(|it| Shape::new(it, 1))) else { return };
@@ -190,12 +203,6 @@ fn names_follow_a_drain_and_a_death_but_no_hub_that_is_cut_off() {
         fleet.step("two clusters have joined", |it| start_fleet(it, &binary)),
         fleet.step("BIND serves the zone", |it| start_bind(it)),
         fleet.step("external-dns reads the hub", |it| start_external_dns(it, &folder)),
-    ];
-    let scenes: [(&str, Scene); 4] = [
-        ("two templates and an instance get their names", |it| deploy(it)),
-        ("no request is lost in a drain and its undoing", drain_and_undo),
-        ("a hub that is cut off changes no record", cut_off_the_hub),
-        ("a killed cluster leaves the records", kill_a_cluster),
     ];
     for (name, scene) in scenes {
         fleet.step(name, |it| scene(it).inspect_err(|_| print_names(it, &servers)));

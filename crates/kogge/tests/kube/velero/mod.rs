@@ -3,6 +3,7 @@
 //! `bucket` has a backup of it by Velero 1.18.3, from `velero backup create shop
 //! --include-namespaces shop`. The paths of Velero's build were removed from its log.
 
+mod platforms;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -26,8 +26,8 @@ pub const CHARTS: &str = "https://vmware-tanzu.github.io/helm-charts";
 
 // `cargo xtask judge volumes` runs these versions.
 const CHART_VERSION: &str = "12.2.0";
-const VERSION: &str = "v1.18.3";
-const PLUGIN: &str = "velero/velero-plugin-for-aws:v1.14.3";
+pub const VERSION: &str = "v1.18.3";
+pub const PLUGIN: &str = "velero/velero-plugin-for-aws:v1.14.3";
 
 const CLUSTER: &str = "${MEMBER-CLUSTER-NAME}";
 
@@ -55,9 +55,7 @@ pub struct AddOn<'a> {
 impl AddOn<'_> {
     /// The policy is first, so that the release never runs for the fleet.
     pub fn objects(&self) -> [Value; 3] {
-        let selector = json!({"apiVersion": HELM_RELEASE.api_version(), "kind": HELM_RELEASE.name,
-            "namespace": SYSTEM_NAMESPACE, "name": NAME});
-        let mut policy = placing::policy(NAME, &[selector], &self.affinity);
+        let mut policy = placing::policy(NAME, &[selector()], &self.affinity);
         // A taint keeps workloads away. The cluster still has data.
         policy["spec"]["placement"]["clusterTolerations"] = json!([{"operator": "Exists"}]);
         let kind = if self.charts.starts_with("oci://") { "oci" } else { "default" };
@@ -88,7 +86,7 @@ impl AddOn<'_> {
         }})
     }
 
-    fn values(&self) -> Value {
+    pub fn values(&self) -> Value {
         let storage = self.storage;
         let mut location = storage["objectStorage"].clone();
         let rest = json!({"name": "default", "default": true, "provider": storage["provider"],
@@ -129,6 +127,12 @@ impl AddOn<'_> {
             "resourcePolicy": {"kind": "configmap", "name": "velero-volumes"},
         }}})
     }
+}
+
+/// Selects the release in a policy.
+pub fn selector() -> Value {
+    json!({"apiVersion": HELM_RELEASE.api_version(), "kind": HELM_RELEASE.name,
+        "namespace": SYSTEM_NAMESPACE, "name": NAME})
 }
 
 /// Without this Secret, Velero encrypts with a password that is in its source code.

@@ -15,17 +15,17 @@ use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
-use super::add_on::NAME;
+use super::{add_on::NAME, host_paths::Probe};
 
 /// A value that the chart does not read.
 const MARK: &str = "koggeSettings";
 
-/// Gives the release a value that changes with its spec and with the stored Secret, and returns it.
-pub fn mark(release: &mut Value, secret: &Value) -> String {
-    let mark = canonical::hash(&canonical::bytes(&json!([
-        release["spec"],
-        object::resource_version(secret)
-    ])));
+/// Gives the release a value that changes with its spec, its overrides and the stored Secret, and
+/// returns it.
+pub fn mark(release: &mut Value, secret: &Value, overrides: Option<&Value>) -> String {
+    let mut inputs = vec![release["spec"].clone(), object::resource_version(secret).into()];
+    inputs.extend(overrides.cloned());
+    let mark = canonical::hash(&canonical::bytes(&json!(inputs)));
     release["spec"]["values"][MARK] = mark.as_str().into();
     mark
 }
@@ -51,18 +51,29 @@ pub async fn warn_of_others(hub: &Client, chosen: &[Cluster]) -> anyhow::Result<
     Ok(())
 }
 
+pub async fn without_velero<'a>(
+    hub: &Client,
+    chosen: &'a [Cluster],
+) -> anyhow::Result<Vec<&'a Cluster>> {
+    let all = instances(hub).await?;
+    let runs = |it: &Cluster| all.get(&it.metadata.name).is_some_and(object::is_ready);
+    Ok(chosen.iter().filter(|it| !runs(it)).collect())
+}
+
 /// The state of the first cluster that is not done.
 pub async fn pending(
     hub: &Client,
     chosen: &[Cluster],
     mark: &str,
+    probe: &Probe,
 ) -> anyhow::Result<Option<String>> {
     let all = instances(hub).await?;
     let is_current = |instance: &&Value| {
         instance["spec"]["values"][MARK] == mark
             && instance["status"]["observedGeneration"] == instance["metadata"]["generation"]
     };
-    for name in chosen.iter().map(|it| &it.metadata.name) {
+    for cluster in chosen {
+        let name = &cluster.metadata.name;
         let Some(instance) = all.get(name).filter(is_current) else {
             return Ok(Some(format!("{name} does not have the new settings yet")));
         };
@@ -70,6 +81,13 @@ pub async fn pending(
             let message =
                 object::condition(instance, READY).map_or("", |it| object::text(it, "/message"));
             ensure!(!object::is_true(instance, STALLED), "{name}: {message}");
+            // A cluster's default level of Pod Security shows only when Helm has created the namespace.
+            if object::items(instance, "/status/history")
+                .iter()
+                .all(|it| it["status"] != "deployed")
+            {
+                probe.check(cluster).await?;
+            }
             return Ok(Some(format!("{name}: {message}")));
         }
     }

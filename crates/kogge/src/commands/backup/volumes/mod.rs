@@ -2,6 +2,8 @@
 
 mod add_on;
 mod arrival;
+mod host_paths;
+mod openshift;
 mod password;
 
 use std::{io::Write, path::PathBuf, time::Duration};
@@ -74,6 +76,11 @@ pub struct Args {
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
     ensure!(
+        !args.url.starts_with("gs://") && !args.url.starts_with("azure://"),
+        "this command installs only Velero's plugin for S3, so the URL must be s3://BUCKET/PREFIX; \
+         Google Cloud Storage serves S3 with an HMAC key at --s3-url https://storage.googleapis.com"
+    );
+    ensure!(
         args.url.starts_with("s3://"),
         "clusters cannot write to a directory; the URL must be s3://BUCKET/PREFIX"
     );
@@ -97,7 +104,13 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     listed.location["metadata"]["annotations"][PREFIX_PER_CLUSTER] = "true".into();
     listed.location["spec"]["accessMode"] = "ReadOnly".into();
     let old = earlier_location(&hub, &storage).await?;
-    let mut objects = add_on.objects();
+    let overrides = openshift::overrides(&add_on, &clusters);
+    // The release comes last, so that no instance starts without its values.
+    let mut objects: Vec<Value> = overrides.iter().cloned().chain(add_on.objects()).collect();
+    let probe = host_paths::Probe::new(&hub.client, &add_on.values());
+    for cluster in arrival::without_velero(&hub.client, &clusters).await? {
+        probe.check(cluster).await?;
+    }
     let Some(file) = args.password_file.as_ref().filter(|_| !args.dry_run) else {
         let documents: Vec<String> =
             objects.iter().chain([&listed.location]).map(yaml::to_string).collect();
@@ -107,15 +120,19 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     location::write(&hub, &listed, old.as_ref()).await?;
     let password = password::keep(&hub, file, known).await?;
     let secret = apply(&hub.client, &add_on::secret(&password, credentials.as_deref())).await?;
-    let [.., release] = &mut objects;
-    let mark = arrival::mark(release, &secret);
+    let release = objects.last_mut().expect("the add-on has objects");
+    let mark = arrival::mark(release, &secret, overrides.as_ref());
     arrival::warn_of_others(&hub.client, &clusters).await?;
+    if overrides.is_none() {
+        openshift::remove_overrides(&hub.client).await?;
+    }
     for object in &objects {
         apply(&hub.client, object).await?;
     }
     let why = command!("kogge why helmrelease/{} -n {}", ADD_ON, SYSTEM_NAMESPACE);
-    let installed =
-        await_end(args.timeout, async || arrival::pending(&hub.client, &clusters, &mark).await);
+    let installed = await_end(args.timeout, async || {
+        arrival::pending(&hub.client, &clusters, &mark, &probe).await
+    });
     interruptible("the command was interrupted", installed).await.with_context(|| {
         format!("Velero does not run on all clusters yet; the hub goes on, see: {why}")
     })?;

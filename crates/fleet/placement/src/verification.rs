@@ -114,7 +114,7 @@ impl Verification {
         }
         if let Some(metric) = metrics.iter().find(|it| is_endless(it)) {
             return Err(format!(
-                "metric {} has an interval and no count, so it never ends",
+                "metric {} has an interval and no count or consecutiveSuccessLimit, so it never ends",
                 text(metric, "/name")
             ));
         }
@@ -160,8 +160,10 @@ impl Verification {
 }
 
 fn is_endless(metric: &Value) -> bool {
-    let count = &metric["count"];
-    !text(metric, "/interval").is_empty() && (count.is_null() || *count == 0 || *count == "0")
+    let is_unset = |limit: &Value| limit.is_null() || *limit == 0 || *limit == "0";
+    !text(metric, "/interval").is_empty()
+        && is_unset(&metric["count"])
+        && is_unset(&metric["consecutiveSuccessLimit"])
 }
 
 /// The kind of the object that runs a definition.

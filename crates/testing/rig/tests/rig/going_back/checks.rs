@@ -141,6 +141,10 @@ fn refused_checks_name_their_fault() {
     hub.apply("{apiVersion: argoproj.io/v1alpha1, kind: AnalysisTemplate, metadata: {name: errors, namespace: default},
         spec: {metrics: [{name: rate, interval: 1m}]}}");
     hub.kubectl_with("create", rollout("analysisTemplates: [{name: errors}]")).fails("never ends");
+    let ending = r#"{"spec": {"metrics": [{"name": "rate", "interval": "1m", "consecutiveSuccessLimit": 3}]}}"#;
+    hub.patch("analysistemplate errors", ending);
+    hub.kubectl_with("create", rollout("analysisTemplates: [{name: errors}]")).ok();
+    hub.delete("stagedrollout all");
     hub.kubectl_with("create", rollout("namespace: other")).fails("verification.namespace");
     hub.kubectl("create clusterrole author --verb=* --resource=stagedrollouts,configmaps,cronjobs")
         .ok();

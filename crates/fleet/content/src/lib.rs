@@ -54,6 +54,7 @@ async fn in_namespace(
     let is_openshift = resources.iter().any(|it| it.group == "project.openshift.io");
     let stays = |live: &&Value| {
         let is_incidental = is_created_by_kubernetes(live)
+            || is_created_by_gke(live)
             || is_import(live)
             || (is_openshift && is_created_by_openshift(live));
         !goes(live) && (live["kind"] == "PersistentVolumeClaim" || !is_incidental)
@@ -141,6 +142,11 @@ fn is_created_by_openshift(object: &Value) -> bool {
         ("ClusterServiceVersion", _) => object["metadata"]["labels"]["olm.copiedFrom"].is_string(),
         _ => false,
     }
+}
+
+/// GKE protects its control plane with this quota in each namespace.
+fn is_created_by_gke(object: &Value) -> bool {
+    object["kind"] == "ResourceQuota" && object::name(object) == "gke-resource-quotas"
 }
 
 /// A cluster gets the imports of its cluster set only because it has their namespace.

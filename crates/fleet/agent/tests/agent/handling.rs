@@ -107,7 +107,7 @@ async fn a_preserved_object_survives_a_new_agent_without_its_work() {
 }
 
 #[tokio::test]
-async fn a_namespace_with_only_the_certificate_of_openshift_is_deleted() {
+async fn a_namespace_with_only_the_objects_of_openshift_and_gke_is_deleted() {
     let member = common::member(Vec::new()).await;
     let client = member.client();
     let first = Agent::start(client.clone());
@@ -118,6 +118,10 @@ async fn a_namespace_with_only_the_certificate_of_openshift_is_deleted() {
     drop(first);
     let certificate = config_map("shop", "openshift-service-ca.crt", "1");
     client.create(&config_maps(), &certificate).await.unwrap();
+    let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota",
+        "metadata": {"name": "gke-resource-quotas", "namespace": "shop"}});
+    let quotas = client.resource("v1", "ResourceQuota").await.unwrap();
+    client.create(&quotas, &quota).await.unwrap();
 
     let second = Agent::start(client.clone());
     second.hub.send(Desired::Complete);

@@ -28,9 +28,13 @@ pub fn is_problem(condition: &Condition) -> bool {
         condition::READY | condition::SERVICES_SHARED => !condition.is_true(),
         // The route through another member is shown separately, and `Ready` reports silence.
         condition::CONNECTED | condition::MAINTENANCE | condition::FROZEN => false,
-        // `Dead` is false with this reason while only the hub does not reach the cluster.
-        _ => condition.is_true() || condition.reason == reason::SEEN_BY_OTHERS,
+        _ => condition.is_true() || is_sign_of_life(condition),
     }
+}
+
+/// Whether `Dead` is false only because other members or the agent's pod still show life.
+fn is_sign_of_life(dead: &Condition) -> bool {
+    [reason::SEEN_BY_OTHERS, reason::AGENT_LIVES].contains(&dead.reason.as_str())
 }
 
 /// Returns the condition `Connected` while a relay carries the cluster's connection.

@@ -4,7 +4,7 @@
 
 use std::io::Write;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use kogge_api::{
     Condition, Kind,
     condition::{DEAD, FAILOVER, FAILOVER_HELD, READY},
@@ -17,7 +17,7 @@ use kogge_api::{
 use kogge_client::Client;
 use kogge_model::{
     text::{Table, count},
-    well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
+    well_known::{APPROVE_FAILOVER, NOT_READY_TAINT, UNREACHABLE_TAINT},
 };
 use kogge_placement::has_movable_pods;
 use kogge_plan::{Approval, Impact, Request, Stranded};
@@ -52,7 +52,8 @@ enum Command {
     ///
     /// When many clusters fail at once, they are held: the hub moves nothing until you approve it.
     /// The workloads then start on other clusters. When a failed cluster returns, its old copies
-    /// are deleted.
+    /// are deleted. You can also name a cluster that is not ready, for example because its control
+    /// plane is away. It then counts as dead until it is ready again, although its pods may still run.
     Approve(Approve),
 }
 
@@ -127,27 +128,29 @@ async fn approve(client: &Client, name: &str) -> anyhow::Result<()> {
 /// Returns the clusters to approve: the named ones or, without names, all whose failover is held.
 ///
 /// # Errors
-/// If the failover of a named cluster, or of any cluster at all, is not held.
+/// If no cluster is held or named, or if a named one is ready or has failed over already.
 fn chosen<'a>(clusters: &'a [Cluster], named: &[String]) -> anyhow::Result<Vec<&'a str>> {
     let held = clusters.iter().filter(|it| is_held(it)).map(|it| it.metadata.name.as_str());
     let held: Vec<&str> = held.collect();
-    let Some(other) = named.iter().find(|it| !held.contains(&it.as_str())) else {
-        if held.is_empty() {
-            bail!("no cluster is held, so there is nothing to approve");
-        }
-        return Ok(held.into_iter().filter(|it| named.is_empty() || is_in(named, it)).collect());
+    if named.is_empty() {
+        ensure!(!held.is_empty(), "no cluster is held, so there is nothing to approve");
+        return Ok(held);
+    }
+    let waits = |it: &&Cluster| {
+        is_held(it) || active(it, DEAD).is_none() && (unreachable(it).is_some() || is_not_ready(it))
+    };
+    let waiting = clusters.iter().filter(waits).map(|it| it.metadata.name.as_str());
+    let waiting: Vec<&str> = waiting.filter(|name| named.iter().any(|it| it == name)).collect();
+    let Some(other) = named.iter().find(|it| !waiting.contains(&it.as_str())) else {
+        return Ok(waiting);
     };
     let all = if held.is_empty() { "none".to_owned() } else { held.join(", ") };
     bail!("cluster {other} is not held; held clusters: {all}")
 }
 
-fn is_in(named: &[String], name: &str) -> bool {
-    named.iter().any(|it| it == name)
-}
-
 /// The rows of [`show`], for programs.
 fn data(clusters: &[Cluster], moves: &[Move]) -> serde_json::Value {
-    let failed = clusters.iter().filter(|it| has_failed(it)).map(cluster_row);
+    let failed = clusters.iter().filter(|it| is_listed(it)).map(cluster_row);
     let failed = failed.map(|[name, state, since, why]| json!({"name": name, "state": state, "since": since, "why": why}));
     let moves = moves.iter().map(|Move { object, state, from, to, why, .. }| {
         json!({"object": object, "state": state, "cluster": from, "to": to, "why": why})
@@ -156,7 +159,7 @@ fn data(clusters: &[Cluster], moves: &[Move]) -> serde_json::Value {
 }
 
 fn show(clusters: &[Cluster], moves: Vec<Move>) -> String {
-    let failed: Vec<&Cluster> = clusters.iter().filter(|it| has_failed(it)).collect();
+    let failed: Vec<&Cluster> = clusters.iter().filter(|it| is_listed(it)).collect();
     let mut rows = vec![["CLUSTER", "STATE", "SINCE", "WHY"].map(str::to_owned)];
     rows.extend(failed.iter().map(|it| cluster_row(it)));
     if failed.is_empty() && moves.is_empty() {
@@ -195,6 +198,19 @@ fn has_failed(cluster: &Cluster) -> bool {
     active(cluster, DEAD).is_some() || is_held(cluster) || unreachable(cluster).is_some()
 }
 
+/// The pods of a cluster without its control plane still serve, so it has not failed.
+fn is_listed(cluster: &Cluster) -> bool {
+    has_failed(cluster) || lacks_control_plane(cluster).is_some()
+}
+
+fn lacks_control_plane(cluster: &Cluster) -> Option<&Condition> {
+    find_condition(&cluster.status.conditions, DEAD).filter(|it| it.reason == reason::AGENT_LIVES)
+}
+
+fn is_not_ready(cluster: &Cluster) -> bool {
+    cluster.spec.taints.iter().any(|it| it.key == NOT_READY_TAINT)
+}
+
 /// Returns the taint of an unreachable cluster.
 fn unreachable(cluster: &Cluster) -> Option<&Taint> {
     cluster.spec.taints.iter().find(|it| it.key == UNREACHABLE_TAINT)
@@ -208,10 +224,14 @@ fn cluster_row(cluster: &Cluster) -> [String; 4] {
     let (state, why) = match (held, dead) {
         (Some(_), _) => ("held", held),
         (None, Some(_)) => ("dead", dead),
+        _ if let Some(away) = lacks_control_plane(cluster) => ("not ready", Some(away)),
         _ => ("unreachable", seen.or(condition(READY))),
     };
     let since = match dead.or(held) {
         Some(it) => it.last_transition_time,
+        None if lacks_control_plane(cluster).is_some() => {
+            condition(READY).and_then(|it| it.last_transition_time)
+        }
         None => unreachable(cluster).and_then(|it| it.time_added),
     };
     let since = since.map_or_else(|| "-".to_owned(), |it| it.to_string());

@@ -1,4 +1,4 @@
-//! The process of an agent that dials the hub.
+//! The process of an agent that dials the hub from a pod of its cluster.
 
 use std::{
     collections::BTreeMap,
@@ -8,6 +8,7 @@ use std::{
 
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_agent::link::{Desired, HubLink, Report};
+use kogge_api::fleet::AgentSummary;
 use kogge_client::Client;
 use kogge_hub::{InProcess, Tunnel};
 use tokio::{
@@ -86,7 +87,10 @@ impl HubLink for Link {
         hub.desired(&self.cluster).take_until(async move { address.changed().await }).boxed()
     }
 
-    fn report(&self, report: Report) {
+    fn report(&self, mut report: Report) {
+        if let Report::Cluster(state) = &mut report {
+            state.agent = Some(AgentSummary { in_pod: true, ..AgentSummary::default() });
+        }
         let mut latest = self.latest.lock().unwrap();
         match &report {
             Report::Removed { key } => latest.retain(|(_, object), _| *object != key.to_string()),

@@ -10,6 +10,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod agent;
+mod api_link;
 mod clock;
 mod clusters;
 mod dice;

@@ -20,7 +20,9 @@ use serde_json::{json, value::RawValue};
 use tokio::{runtime::Runtime, task::JoinSet};
 
 use crate::{
-    agent, clock, clusters,
+    agent,
+    api_link::ApiLink,
+    clock, clusters,
     hub::{HubHost, Socket},
     sockets,
 };
@@ -34,12 +36,17 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: 'kogge:clust
 
 /// A hub, and clusters with an agent each.
 pub struct Rig {
-    agents: BTreeMap<String, JoinSet<()>>,
+    agents: BTreeMap<String, Agent>,
     host: HubHost,
     hub: Api,
     clusters: BTreeMap<String, Cluster>,
     time: VirtualTime,
     dir: TempDir,
+}
+
+struct Agent {
+    _tasks: JoinSet<()>,
+    link: ApiLink,
 }
 
 struct Cluster {
@@ -261,9 +268,16 @@ spec:
 
     /// Starts an agent, in place of the running one.
     pub fn start_agent(&mut self, cluster: &str) {
-        let client = self.client_of(&self.clusters[cluster].server);
         let _context = self.time.runtime().enter();
-        self.agents.insert(cluster.to_owned(), agent::start(cluster, client, self.host.address()));
+        let link = ApiLink::to(&self.clusters[cluster].server);
+        let tasks = agent::start(cluster, link.client.clone(), self.host.address());
+        self.agents.insert(cluster.to_owned(), Agent { _tasks: tasks, link });
+    }
+
+    /// While a control plane is away, its running agent does not reach it. Pods keep running, and
+    /// the test still reads the cluster.
+    pub fn set_control_plane_away(&self, cluster: &str, is_away: bool) {
+        self.agents[cluster].link.set_cut(is_away);
     }
 
     /// Lets one of `period` writes of the running hub fail. None fails at 0.

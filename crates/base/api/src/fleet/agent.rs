@@ -20,6 +20,10 @@ pub struct AgentSummary {
     pub takeover_seconds: u32,
     /// Whether the agent's copy of the desired state ends with its pod.
     pub has_ephemeral_state: bool,
+    /// Whether the agent runs in a pod of the cluster.
+    ///
+    /// While such an agent lives, the cluster is not dead, even if its API server does not answer.
+    pub in_pod: bool,
 }
 
 /// An address.
@@ -35,4 +39,10 @@ pub struct ApiServerAddress {
 impl AgentSummary {
     /// The most addresses of one cluster. Members try all of them at the same time.
     pub const MAX_ADDRESSES: usize = 4;
+
+    /// Whether the agent's life shows that nodes of the cluster run. An agent of 0.4 does not report
+    /// `in_pod`, but only one in a pod has ephemeral state.
+    pub fn vouches_for_nodes(&self) -> bool {
+        self.in_pod || self.has_ephemeral_state
+    }
 }

@@ -110,6 +110,7 @@ impl SummaryLink {
             let agent = known.summary.clone().map(|summary| AgentSummary {
                 takeover_seconds,
                 has_ephemeral_state,
+                in_pod: self.pod.is_some(),
                 ..summary
             });
             let state = ClusterState { agent, term: self.term, ..state };

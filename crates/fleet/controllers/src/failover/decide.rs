@@ -23,8 +23,10 @@ use kogge_state::{kinds::LEAVING, reports::peer_health::PeerHealth};
 use super::taint_policy::{self, POLICY_TAINTS};
 
 const APPROVED: &str = "Approved";
+const DECLARED_BY_ADMINISTRATOR: &str = "DeclaredByAdministrator";
 const DECLARED_BY_OBSERVERS: &str = "DeclaredByObservers";
 const FAILOVER_RELEASED: &str = "FailoverReleased";
+const NOT_CONFIRMED: &str = "NotConfirmed";
 const TAINT_CLUSTER_SUCCEED: &str = "TaintClusterSucceed";
 const UNREACHABLE_TOO_LONG: &str = "UnreachableTooLong";
 
@@ -50,7 +52,7 @@ pub fn observed_cluster(
 ) -> ObservedCluster {
     let spec = &cluster.spec;
     let ready = find_condition(&cluster.status.conditions, condition::READY);
-    let link = link(ready);
+    let link = if lacks_only_control_plane(cluster) { Link::NotReady } else { link(ready) };
     let taints: Vec<TimedTaint> = spec.taints.iter().map(|it| timed(cluster, it)).collect();
     // `Ready` does not record since when its reason holds. The taint does.
     let silent =
@@ -83,6 +85,15 @@ pub fn observed_cluster(
             || spec.taints.iter().any(|it| it.key == LEAVING),
         taints,
     }
+}
+
+/// Whether an agent reports from the cluster's nodes that it does not reach the API server. `Ready`
+/// gets another reason as soon as the agent is silent.
+fn lacks_only_control_plane(cluster: &fleet::Cluster) -> bool {
+    let ready = find_condition(&cluster.status.conditions, condition::READY);
+    ready.is_some_and(|it| it.reason == reason::CLUSTER_NOT_REACHABLE)
+        && cluster.spec.sync_mode == fleet::SyncMode::Pull
+        && cluster.status.agent.as_ref().is_some_and(fleet::AgentSummary::vouches_for_nodes)
 }
 
 fn link(ready: Option<&Condition>) -> Link {
@@ -191,6 +202,7 @@ fn dead(
             let reason = match by {
                 DeclaredBy::Observers(_) => DECLARED_BY_OBSERVERS,
                 DeclaredBy::Hub => UNREACHABLE_TOO_LONG,
+                DeclaredBy::Administrator => DECLARED_BY_ADMINISTRATOR,
             };
             Condition::new(condition::DEAD, True, reason, format!("{name} {by}"))
         }
@@ -208,7 +220,22 @@ fn dead(
             );
             Condition::new(condition::DEAD, False, reason::SEEN_BY_OTHERS, message)
         }
+        (ClusterHealth::NotReady, _) if lacks_only_control_plane(cluster) => {
+            let cause = format!(
+                "workloads stay on {name}, since its agent's pod runs although its API server does \
+                 not answer"
+            );
+            let message = Message::from(cause)
+                .to("move them anyway", command!("kogge failover approve {}", name));
+            Condition::new(condition::DEAD, False, reason::AGENT_LIVES, message)
+        }
         (ClusterHealth::Unknown, _) => return None,
+        (ClusterHealth::Unreachable { .. }, _) => {
+            before?;
+            let message =
+                format!("the hub does not reach {name}, but has no proof of its death yet");
+            Condition::new(condition::DEAD, False, NOT_CONFIRMED, message)
+        }
         _ => {
             before?;
             let message = format!("{name} answers again; workloads that left it may return later");

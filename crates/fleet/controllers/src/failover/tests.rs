@@ -44,6 +44,26 @@ fn silent_cluster_is_unreachable_and_refusing_one_is_not() {
 }
 
 #[test]
+fn only_an_agent_on_the_nodes_proves_life_without_the_api_server() {
+    let link = |ready, mode, agent: Value| {
+        let mut eu = cluster("eu", ready);
+        eu.spec.sync_mode = mode;
+        eu.status.agent = serde_json::from_value(agent).unwrap();
+        observed_cluster(0, 0, &eu, PeerState::Unobserved).link
+    };
+    let away = ("False", "ClusterNotReachable");
+    let in_pod = || json!({"inPod": true});
+    assert_eq!(link(away, fleet::SyncMode::Pull, in_pod()), Link::NotReady);
+    let of_an_earlier_release = json!({"hasEphemeralState": true});
+    assert_eq!(link(away, fleet::SyncMode::Pull, of_an_earlier_release), Link::NotReady);
+    let outside = json!({"takeoverSeconds": 30});
+    assert_eq!(link(away, fleet::SyncMode::Pull, outside), Link::Unreachable);
+    assert_eq!(link(away, fleet::SyncMode::Push, in_pod()), Link::Unreachable);
+    let silent = ("Unknown", "AgentSilent");
+    assert_eq!(link(silent, fleet::SyncMode::Pull, in_pod()), Link::Unreachable);
+}
+
+#[test]
 fn annotation_sets_the_time_until_a_cluster_is_dead() {
     let mut eu = cluster("eu", ("False", "ClusterNotReachable"));
     let mut limit = |value: &str| {

@@ -30,9 +30,15 @@ pub struct HealthTracker {
     dead: BTreeMap<String, (Timestamp, Vec<String>)>,
     /// The clusters in the last result.
     reported: BTreeSet<String>,
+    /// The clusters whose agents run on their own nodes.
+    in_pods: BTreeSet<String>,
 }
 
 impl HealthTracker {
+    pub fn set_agents_in_pods(&mut self, clusters: BTreeSet<String>) {
+        self.in_pods = clusters;
+    }
+
     /// Returns the health of each cluster. `dialled` holds the clusters that the hub dials, each
     /// with the members that cannot reach it either. They are its observers, since it does not
     /// gossip.
@@ -82,7 +88,12 @@ impl HealthTracker {
             self.dead.remove(member.name.as_str());
         }
         match member.state {
-            State::Alive | State::Suspect => alive(member, living),
+            State::Alive | State::Suspect => {
+                // An agent outside the cluster shows nothing about its nodes.
+                let shows_life =
+                    member.health != Health::Down || self.in_pods.contains(member.name.as_str());
+                alive(member, living).filter(|_| shows_life)
+            }
             State::Dead => self.dead(member.name.as_str(), voted_down(member), now),
             State::Left | State::Removed => None,
         }
@@ -135,14 +146,12 @@ fn voted_down(member: &MemberView) -> impl Iterator<Item = &Name> {
     member.observers.iter().filter(|(_, vote)| *vote == Some(Vote::Down)).map(|(name, _)| name)
 }
 
-/// A cluster is alive if another living cluster reaches its agent. `None` if the agent reports that
-/// the cluster's API is down.
+/// `None` unless another living cluster reaches the agent.
 fn alive(member: &MemberView, living: &BTreeSet<&Name>) -> Option<PeerHealth> {
     let is_living = |it: &&Name| !is_hub(it.as_str()) && living.contains(it);
     let seen_by: Vec<String> =
         member.confirmed_by().filter(is_living).map(ToString::to_string).collect();
-    let is_seen = !seen_by.is_empty() && member.health != Health::Down;
-    is_seen.then_some(PeerHealth::Alive { seen_by })
+    (!seen_by.is_empty()).then_some(PeerHealth::Alive { seen_by })
 }
 
 #[cfg(test)]
@@ -225,11 +234,16 @@ mod tests {
     }
 
     #[test]
-    fn reachable_agent_does_not_keep_a_failed_cluster_alive() {
+    fn only_an_agent_in_a_pod_keeps_a_cluster_without_its_api_alive() {
         let mut eu = member("eu", State::Alive, &[("asia", None)]);
         eu.health = Health::Down;
         let asia = member("asia", State::Alive, &[]);
-        check(&mut HealthTracker::default(), vec![eu, asia], 0, &[("eu", None), ("asia", None)]);
+        let members = vec![eu, asia];
+        let mut tracker = HealthTracker::default();
+        check(&mut tracker, members.clone(), 0, &[("eu", None), ("asia", None)]);
+        tracker.set_agents_in_pods(BTreeSet::from(["eu".to_owned()]));
+        let alive = PeerHealth::Alive { seen_by: vec!["asia".to_owned()] };
+        check(&mut tracker, members, 0, &[("eu", Some(alive)), ("asia", None)]);
     }
 
     #[test]

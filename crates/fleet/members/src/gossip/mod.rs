@@ -316,6 +316,7 @@ async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealt
         }
         fleet_health.set_cut_off(is_cut_off(view) && !reaches_any_cluster(&hub));
         hub.connectors.update_candidates(view);
+        tracker.set_agents_in_pods(hub.connectors.with_agents_in_pods());
         let unreachable_from = hub.connectors.unreachable_from();
         let mut all = tracker.update(view, unreachable_from, (hub.now)()).into_iter().collect();
         confirmations.apply(&mut all, hub.connectors.probed(), (hub.now)());

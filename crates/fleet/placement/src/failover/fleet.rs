@@ -13,7 +13,7 @@ use crate::cluster::Taint;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Link {
     Ready,
-    /// The cluster answers, but reports that it is not ready.
+    /// The cluster or an agent on its nodes answers, but reports that it is not ready.
     NotReady,
     Unreachable,
     /// The hub has just started and has no answer yet.
@@ -67,7 +67,7 @@ pub struct ObservedCluster {
     pub dead_after: Option<Millis>,
     /// Set if an earlier assessment held the cluster.
     pub held: Option<HoldReason>,
-    /// A user approved the failover of the cluster.
+    /// A user approved the failover of the cluster. Unless it is ready, it then counts as dead.
     pub approved: bool,
     /// The cluster is leaving the fleet and is ignored here.
     pub leaving: bool,
@@ -81,6 +81,10 @@ impl Assessment {
 }
 
 impl ObservedCluster {
+    fn dead_taint(&self) -> Option<&TimedTaint> {
+        self.taints.iter().find(|it| has(&it.taint, UNREACHABLE_TAINT, "NoExecute"))
+    }
+
     /// The time since which a ClusterTaintPolicy evicts workloads. The guard counts that as a failure.
     fn evicting_since(&self) -> Option<Millis> {
         let evicts = |it: &&TimedTaint| it.policy.is_some() && it.taint.evicts();
@@ -111,6 +115,7 @@ pub enum ClusterHealth {
 pub enum DeclaredBy {
     Observers(Vec<String>),
     Hub,
+    Administrator,
 }
 
 /// Why no workload leaves a dead cluster without approval.
@@ -168,6 +173,7 @@ impl fmt::Display for DeclaredBy {
             Self::Hub => {
                 f.write_str("was declared dead by the hub alone, which could not reach it")
             }
+            Self::Administrator => f.write_str("was declared dead by an administrator"),
         }
     }
 }
@@ -224,10 +230,27 @@ fn dead_after(cluster: &ObservedCluster, settings: &Settings) -> Millis {
     }
 }
 
-/// A cluster that the hub or another member reaches is alive, whatever others report.
+/// An approval makes a cluster dead that has failed in any way.
 fn health(now: Millis, observed: &ObservedCluster, settings: &Settings) -> ClusterHealth {
-    let dead_taint =
-        observed.taints.iter().find(|it| has(&it.taint, UNREACHABLE_TAINT, "NoExecute"));
+    let found = evident_health(now, observed, settings);
+    let lacks_evidence = match found {
+        ClusterHealth::NotReady | ClusterHealth::Unreachable { .. } => true,
+        // The approval's own taint has kept the cluster dead.
+        ClusterHealth::Dead { by: DeclaredBy::Hub, .. } => {
+            now - observed.since < dead_after(observed, settings)
+        }
+        _ => false,
+    };
+    if !(observed.approved && lacks_evidence) {
+        return found;
+    }
+    let since = observed.dead_taint().and_then(|it| it.since).unwrap_or(now);
+    ClusterHealth::Dead { since, by: DeclaredBy::Administrator }
+}
+
+/// A cluster that the hub or another member reaches is alive, whatever others report.
+fn evident_health(now: Millis, observed: &ObservedCluster, settings: &Settings) -> ClusterHealth {
+    let dead_taint = observed.dead_taint();
     let patience = observed.dead_after.filter(|time| settings.dead_after < *time);
     let is_spared =
         dead_taint.is_none() && patience.is_some_and(|time| now - observed.since < time);

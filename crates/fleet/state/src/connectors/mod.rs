@@ -40,6 +40,7 @@ pub struct ClusterConnectors {
 /// A cluster whose agent dials the hub, and has sent an [`AgentSummary`].
 struct WatchedAgent {
     takeover_seconds: u32,
+    vouches_for_nodes: bool,
     /// The probe and its task. `None` if the agent has reported no address or no authority.
     probe: Option<(Arc<ApiProbe>, JoinSet<()>)>,
 }
@@ -125,8 +126,12 @@ impl ClusterConnectors {
         let running = agents.remove(cluster).and_then(|it| it.probe);
         let Some(summary) = summary else { return };
         let takeover_seconds = summary.takeover_seconds;
-        let summary =
-            AgentSummary { takeover_seconds: 0, has_ephemeral_state: false, ..summary.clone() };
+        let vouches_for_nodes = summary.vouches_for_nodes();
+        let summary = AgentSummary {
+            api_servers: summary.api_servers.clone(),
+            certificate_authority: summary.certificate_authority.clone(),
+            ..AgentSummary::default()
+        };
         let is_usable =
             !summary.api_servers.is_empty() && !summary.certificate_authority.is_empty();
         let running = running.filter(|(probe, _)| probe.summary == summary);
@@ -138,7 +143,10 @@ impl ClusterConnectors {
             (probe.clone(), JoinSet::from_iter([probe.run(reports.clone(), now)]))
         };
         let probe = running.or_else(|| is_usable.then(start));
-        agents.insert(cluster.to_owned(), WatchedAgent { takeover_seconds, probe });
+        agents.insert(
+            cluster.to_owned(),
+            WatchedAgent { takeover_seconds, vouches_for_nodes, probe },
+        );
     }
 
     /// The state of each cluster of [`ClusterConnectors::watch_agent`].
@@ -148,6 +156,12 @@ impl ClusterConnectors {
             takeover_seconds: agent.takeover_seconds,
         };
         locks::lock(&self.agents).iter().map(|(name, it)| (name.clone(), probed(it))).collect()
+    }
+
+    /// The clusters whose agents run on their own nodes.
+    pub fn with_agents_in_pods(&self) -> BTreeSet<String> {
+        let agents = locks::lock(&self.agents);
+        agents.iter().filter(|(_, it)| it.vouches_for_nodes).map(|(name, _)| name.clone()).collect()
     }
 
     /// The members that cannot reach each cluster either.

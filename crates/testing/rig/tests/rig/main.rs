@@ -8,6 +8,7 @@ mod bootstrap;
 mod both_ways;
 mod capacity;
 mod cluster_sets;
+mod control_planes;
 mod dns;
 mod flux_on_clusters;
 mod freezes;

@@ -22,7 +22,8 @@ pub enum Way {
 impl Way {
     /// The clusters of `kogge up` end with its hub, and only a new process could join them again.
     pub fn can_play(self, step: Step) -> bool {
-        self == Self::Rig || !matches!(step, Step::Rejoin(_) | Step::Restore)
+        self == Self::Rig
+            || !matches!(step, Step::Rejoin(_) | Step::Restore | Step::LoseControlPlaneForAWhile(_))
     }
 }
 

@@ -64,7 +64,7 @@ fn history(seed: u64, way: Way) -> History {
     let random = iter::repeat_with(|| {
         (Step::any(&mut dice, has_application, has_traffic), dice.pick(&[0, 1, 12, 12, 40]))
     });
-    application
+    let mut history: History = application
         .into_iter()
         .chain(traffic)
         .chain(start.iter().copied())
@@ -72,7 +72,13 @@ fn history(seed: u64, way: Way) -> History {
         .chain(random)
         .filter(|(step, _)| way.can_play(*step))
         .take(STEPS)
-        .collect()
+        .collect();
+    // It takes long, so only some histories have it.
+    let outage = Step::LoseControlPlaneForAWhile(dice.below(2));
+    if seed % 5 == 2 && way.can_play(outage) {
+        history.insert(STEPS / 2, (outage, 1));
+    }
+    history
 }
 
 /// Each rig needs its own thread.

@@ -36,6 +36,8 @@ pub enum Step {
     DrainOrUncordon(usize),
     /// After ten seconds without its agent, a cluster is dead.
     StopOrStartAgent(usize),
+    /// The agent lives, but does not reach its API server for much longer than that.
+    LoseControlPlaneForAWhile(usize),
     Rejoin(usize),
     RestartHub,
     Restore,

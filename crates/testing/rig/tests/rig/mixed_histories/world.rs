@@ -171,6 +171,20 @@ impl World {
         kustomization(&format!("{}-{}", STORES[at], self.stores[at]), "fleet", STORES[at], "")
     }
 
+    fn lose_control_plane(&mut self, at: usize) -> Outcome {
+        if self.is(State::Stopped(at)) {
+            return Outcome::skipped();
+        }
+        let rig = self.host.rig();
+        rig.set_control_plane_away(CLUSTERS[at], true);
+        rig.pass_seconds(40);
+        let cluster = rig.hub().find(&CLUSTER.key("", CLUSTERS[at])).unwrap();
+        assert!(!object::is_true(&cluster, "Ready") && !object::is_true(&cluster, "Dead"));
+        rig.set_control_plane_away(CLUSTERS[at], false);
+        rig.pass_seconds(40);
+        Outcome::default()
+    }
+
     /// Gives a Cluster its labels, and its time until it counts as dead.
     fn describe(&self, at: usize) {
         let set = (self.is(State::HasTraffic) && !self.is(State::Apart(at))).then_some("main");
@@ -211,6 +225,7 @@ impl World {
                 let stops = self.toggle(State::Stopped(at));
                 self.host.set_agent(at, !stops);
             }
+            Step::LoseControlPlaneForAWhile(at) => return self.lose_control_plane(at),
             Step::TenantWrites => self.tenant_writes(),
             Step::ForbidOrAllow(at) => self.forbid_or_allow(at),
             Step::ChooseInput(at) => self.choose_input(at),

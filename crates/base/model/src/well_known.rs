@@ -118,6 +118,8 @@ pub const PAUSED_NAMESPACES: &str = "kogge.dev/paused-namespaces";
 /// The annotation with the time after which the hub alone declares an unreachable cluster dead: a
 /// duration, or `never`. A time above the default also binds observers.
 pub const DEAD_AFTER: &str = "kogge.dev/dead-after";
+/// The annotation of a Cluster with the resources up to which it grows by itself, as `cpu=200,memory=800Gi`.
+pub const CAPACITY: &str = "kogge.dev/capacity";
 pub const NOT_READY_TAINT: &str = "cluster.karmada.io/not-ready";
 pub const UNREACHABLE_TAINT: &str = "cluster.karmada.io/unreachable";
 

@@ -23,7 +23,7 @@ pub(crate) async fn follow(client: &Client, view: &View, now: fn() -> Timestamp)
     loop {
         let has_pools = *serves_pools.borrow_and_update();
         if let Ok(others) = read(client, view, has_pools, now()).await {
-            view.set_others(others);
+            view.set_others(others.remembering(&view.others()));
         }
         let interval = if view.others().names().is_empty() { IDLE_INTERVAL } else { INTERVAL };
         tokio::select! {

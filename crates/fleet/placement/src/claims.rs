@@ -19,6 +19,8 @@ pub type Claimant = Arc<(ObjectKey, Demand)>;
 pub struct Capacity {
     /// `None` until the cluster has reported.
     reported: Option<Vec<FreeCapacity>>,
+    /// Replaces the reported nodes that an autoscaler would have to buy.
+    declared: Option<FreeCapacity>,
     claims: BTreeMap<Claimant, Claim>,
     /// The result of [`Self::free`] while it is up to date.
     free: Option<Arc<Vec<FreeCapacity>>>,
@@ -47,6 +49,16 @@ impl Capacity {
         self.free = None;
     }
 
+    /// Returns whether the declared growth has changed.
+    pub fn declare(&mut self, growth: Option<FreeCapacity>) -> bool {
+        let has_changed = self.declared != growth;
+        if has_changed {
+            self.declared = growth;
+            self.free = None;
+        }
+        has_changed
+    }
+
     /// Records that the replicas of a workload on this cluster change from `had` to `wanted`.
     pub fn claim(&mut self, claimant: &Claimant, had: u32, wanted: u32, now: Timestamp) {
         self.expire(now);
@@ -71,6 +83,10 @@ impl Capacity {
         self.expire(now);
         if self.free.is_none() {
             let mut free = self.reported.clone()?;
+            if let Some(growth) = &self.declared {
+                free.retain(|it| !it.unpaid);
+                free.push(growth.clone());
+            }
             let mut claimed: BTreeMap<&Resources, u32> = BTreeMap::new();
             for (claimant, claim) in &self.claims {
                 let (_, demand) = &**claimant;

@@ -18,6 +18,7 @@ pub mod claims;
 pub mod cluster;
 pub mod cordon;
 pub mod decide;
+pub mod declared;
 pub mod dependencies;
 mod divide;
 pub mod failover;

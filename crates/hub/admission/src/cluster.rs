@@ -1,4 +1,4 @@
-//! Checks the name of a new Cluster, warns about fields without effect, and records a removal.
+//! Checks the name and the declared capacity of a Cluster, warns about fields without effect, and records a removal.
 //! A cluster that has left returns only with a token, and one that is ahead of the hub is not drained.
 
 use kogge_api::{
@@ -10,8 +10,8 @@ use kogge_apiserver::{
     status::{Cause, Failure},
 };
 use kogge_members::pull::ADMITTER;
-use kogge_model::{command, object};
-use kogge_placement::audit::Finding;
+use kogge_model::{command, object, well_known::CAPACITY};
+use kogge_placement::{audit::Finding, declared};
 use kogge_plan::maintenance::Step;
 use kogge_state::{ahead, context::Context, departures::Departure};
 use serde_json::Value;
@@ -66,6 +66,9 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
     if is_new && let Some(cause) = misnamed(&request.object) {
         return Err(invalid(request, vec![cause]));
     }
+    if let Some(cause) = bad_capacity(request) {
+        return Err(invalid(request, vec![cause]));
+    }
     // The schema is checked next, and names each field of a wrong type.
     let [new, old] = [&request.object, &request.old].map(|it| spec(it).unwrap_or_default());
     if let Some((field, message)) = new.changes.fault().filter(|_| new.changes != old.changes) {
@@ -96,6 +99,13 @@ fn misnamed(cluster: &Value) -> Option<Cause> {
     kogge_model::names::cluster_name(name)
         .err()
         .map(|why| invalid_value("metadata.name".to_owned(), name, &why))
+}
+
+fn bad_capacity(request: &AdmissionRequest) -> Option<Cause> {
+    let [new, old] = [&request.object, &request.old].map(|it| object::annotation(it, CAPACITY));
+    let text = new.filter(|_| new != old)?;
+    let why = declared::parse(text).err()?;
+    Some(invalid_value(format!("metadata.annotations[{CAPACITY}]"), text, &why))
 }
 
 /// Returns a warning for each of Karmada's proxy fields that this write sets or changes.

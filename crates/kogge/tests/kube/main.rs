@@ -14,6 +14,7 @@ mod bootstrapped;
 mod control_plane;
 mod examples;
 mod fleet;
+mod from_zero;
 mod inputs;
 mod install;
 mod join;

@@ -227,6 +227,9 @@ impl Controller for ClusterController {
         let dialling = seen.cluster.as_ref().filter(|it| it.spec.sync_mode == SyncMode::Pull);
         let summary = dialling.and_then(|it| it.status.agent.as_ref());
         self.hub.connectors.watch_agent(&key.name, summary, &self.reports, self.hub.now);
+        if let Some(cluster) = &seen.cluster {
+            self.reports.declare_capacity(cluster);
+        }
         let mut plan = decide(&seen);
         let fleet = self.hub.apis.count();
         let delay = locks::lock(&self.usage).delay(&key.name, fleet, &seen, &mut plan);

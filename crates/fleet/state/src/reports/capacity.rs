@@ -4,12 +4,20 @@ use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_agent::link::ClusterState;
-use kogge_api::nodes::{FreeCapacity, WorkloadPods};
-use kogge_model::{
-    ObjectKey,
-    quota::{Demand, Quota},
+use kogge_api::{
+    fleet::Cluster,
+    nodes::{FreeCapacity, WorkloadPods},
 };
-use kogge_placement::claims::{Capacity, Claimant};
+use kogge_model::{
+    ObjectKey, Resources,
+    quota::{Demand, Quota},
+    well_known::CAPACITY,
+};
+use kogge_placement::{
+    claims::{Capacity, Claimant},
+    declared,
+};
+use serde_json::json;
 
 use super::Reports;
 
@@ -45,6 +53,19 @@ impl Reports {
     /// The free capacity that no replica on its way has claimed. `None` before the first report.
     pub fn free_capacity(&self, cluster: &str, now: Timestamp) -> Option<Arc<Vec<FreeCapacity>>> {
         self.lock().capacities.get_mut(cluster)?.capacity.free(now)
+    }
+
+    /// Takes over the capacity that a Cluster's annotation declares, once its agent has reported.
+    pub fn declare_capacity(&self, cluster: &Cluster) {
+        let text = cluster.metadata.annotations.get(CAPACITY);
+        let growth = text.and_then(|it| declared::parse(it).ok()).map(|total| {
+            let allocatable = cluster.status.resource_summary.as_ref().map(|it| &it.allocatable);
+            declared::growth(total, &Resources::from_value(&json!(allocatable)).unwrap_or_default())
+        });
+        let name = &cluster.metadata.name;
+        if self.lock().capacities.get_mut(name).is_some_and(|it| it.capacity.declare(growth)) {
+            self.notify(name);
+        }
     }
 
     /// The further pods that the ResourceQuotas of a namespace admit on each cluster that has any, with

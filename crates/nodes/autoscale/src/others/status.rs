@@ -31,7 +31,7 @@ const POOL_LABELS: [&str; 4] = [
 const LARGEST: i64 = 5000;
 
 pub(super) struct ScaledGroup {
-    id: String,
+    pub id: String,
     ready: u32,
     pub coming: u32,
     pub growth: u32,

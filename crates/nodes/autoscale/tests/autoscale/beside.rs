@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kogge_api::nodes::FreeCapacity;
 use kogge_autoscale::others::{Others, scaled_groups};
-use kogge_model::{Pod, Resources};
+use kogge_model::{Node, Pod, Resources, Taint};
 use serde_json::{Value, json};
 
 use crate::{
@@ -114,6 +114,30 @@ fn limits_of_cluster_autoscaler_count_in_both_formats() {
         |time: &str| scaled_groups(&dated, time.parse().unwrap()).into_keys().collect::<Vec<_>>();
     assert_eq!(at("2026-03-01T10:09:00Z"), ["empty", "pool"]);
     assert!(at("2026-03-01T10:11:00Z").is_empty());
+}
+
+#[test]
+fn group_that_has_scaled_to_zero_keeps_the_shape_of_its_last_node() {
+    let mut world = unscaled();
+    let mut last = Node::clone(&world.nodes.pop_last().unwrap().1);
+    last.taints.push(Taint {
+        key: "ToBeDeletedByClusterAutoscaler".into(),
+        effect: kogge_model::Effect::NoSchedule,
+        value: String::new(),
+    });
+    let mut others =
+        Others::read(&[yaml_status(1, 7, "NoActivity")], &[], &[last.into()], world.now);
+    let empty = status(
+        "nodeGroups:\n- name: https://example.com/instanceGroups/pool-grp\n  health: {maxSize: 7}",
+    );
+    show(&mut world, Some(&empty), &[]);
+    assert_eq!(places(&world), (4, 4), "the other node shows nothing about this group");
+    for _ in 0..2 {
+        show(&mut world, Some(&empty), &[]);
+        others = Others::clone(&world.others).remembering(&others);
+    }
+    world.others = others.into();
+    assert_eq!(places(&world), (4, 32));
 }
 
 #[test]

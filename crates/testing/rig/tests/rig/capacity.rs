@@ -205,6 +205,31 @@ fn limits_of_cluster_autoscaler_count_as_capacity_unless_a_tenant_claims_them() 
 }
 
 #[test]
+fn declared_capacity_counts_until_it_is_withdrawn() {
+    let aggregated = json!({"replicaScheduling": {"replicaDivisionPreference": "Aggregated"}});
+    let rig = start(Value::Null, aggregated);
+    let declare = |text: Value| {
+        let patch = json!({"metadata": {"annotations": {"kogge.dev/capacity": text}}});
+        rig.hub().merge(&cluster_key("us"), None, &patch)
+    };
+    let scheduled = |name: &str, replicas| {
+        rig.hub().apply(deployment(name, replicas));
+        rig.pass_seconds(5);
+        condition(&rig, &BINDING.key(NAMESPACE, &format!("{name}-deployment")), "Scheduled")
+    };
+    assert!(declare("cpu=50".into()).unwrap_err().contains("must list cpu and memory"));
+    assert!(declare("cpu=x,memory=1Gi".into()).unwrap_err().contains("kogge.dev/capacity"));
+    assert!(scheduled("web", 20).contains("capacity"));
+    declare("cpu=50, memory=200Gi".into()).unwrap();
+    let placed = scheduled("web", 20);
+    assert!(placed.contains("1 of 3 clusters: us 20"), "{placed}");
+    assert!(scheduled("huge", 80).contains("capacity"));
+    declare(Value::Null).unwrap();
+    rig.pass_seconds(40);
+    assert!(scheduled("later", 20).contains("capacity"));
+}
+
+#[test]
 fn replicas_that_began_to_wait_without_the_hub_move_when_it_returns() {
     let placement = json!({"clusterAffinity": {"exclude": ["asia"]}, "replicaScheduling": {},
         "capacity": {"moveWaitingReplicas": true}});

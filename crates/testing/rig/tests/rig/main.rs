@@ -20,6 +20,7 @@ mod inputs;
 mod learnt;
 mod like_flux;
 mod live_health;
+mod lone_pods;
 mod losses;
 mod maintenance;
 mod mixed_histories;

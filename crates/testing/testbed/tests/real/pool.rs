@@ -11,7 +11,7 @@ pub const VALUES: &str = r#"--set nodeProvider=program \
     --set-json 'extraVolumes=[{"name": "nodes", "configMap": {"name": "nodes", "defaultMode": 365}}]' \
     --set-json 'extraVolumeMounts=[{"name": "nodes", "mountPath": "/etc/nodes"}]'"#;
 
-const AUTOSCALER: &str = "
+pub const AUTOSCALER: &str = "
 apiVersion: autoscaling/v1beta2
 kind: ClusterAutoscaler
 metadata: {name: kubernetes-autoscaler}
@@ -25,7 +25,7 @@ spec:
   scaleDownUnneededTime: 3s
   clusterAffinity: {clusterNames: [eu-1]}";
 
-/// `shelf` runs only on workers. Without its budget, a drain would end both pods at once.
+/// `shelf` runs only on workers, and has a budget.
 const SHELF: &str = "
 apiVersion: apps/v1
 kind: Deployment
@@ -76,21 +76,35 @@ pub fn grow(fleet: &Fleet) -> Result<()> {
     expect_instances(fleet, "1 testbed://c1n6")
 }
 
-pub fn shrink(fleet: &Fleet) -> Result<()> {
-    let address = fleet.address("eu-1", "default", "shelf")?;
+/// Runs `change` on `eu-1`, and repeats the command `request` until `node` is deleted. Returns the
+/// numbers of served and failed requests.
+pub fn request_until_deleted(
+    fleet: &Fleet,
+    request: &str,
+    change: &str,
+    node: &str,
+) -> Result<[usize; 2]> {
     let requests = fleet.on(
         "eu-1",
         &format!(
-            "kubectl taint node node-2 full- >&2
-            kubectl wait node/node-6 --for=delete --timeout=170s >&2 &
+            "{{ {change} && kubectl wait node/{node} --for=delete --timeout=170s; }} >&2 &
             while kill -0 $! 2>/dev/null; do
-                timeout 10 busybox wget -qO /dev/null {address} && echo served || echo failed
+                {request} && echo served || echo failed
                 sleep 0.1
             done
             wait $!"
         ),
     )?;
-    let [served, failed] = ["served", "failed"].map(|word| requests.matches(word).count());
+    Ok(["served", "failed"].map(|word| requests.matches(word).count()))
+}
+
+/// Lets the pods of the pool's nodes move to `node-2`.
+pub const OPEN_WORKER: &str = "kubectl taint node node-2 full-";
+
+pub fn shrink(fleet: &Fleet) -> Result<()> {
+    let address = fleet.address("eu-1", "default", "shelf")?;
+    let request = format!("timeout 10 busybox wget -qO /dev/null {address}");
+    let [served, failed] = request_until_deleted(fleet, &request, OPEN_WORKER, "node-6")?;
     ensure!(failed == 0 && served > 10, "{failed} requests failed, and {served} were served");
     contains(&fleet.on("eu-1", NODES_OF_SHELF)?, "node-2 node-2")?;
     expect_instances(fleet, "0")?;

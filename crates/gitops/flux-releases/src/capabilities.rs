@@ -136,8 +136,9 @@ fn withheld(hub: &Context, clusters: &[Cluster], present: &[Value], time: Timest
     let mut visible_versions = BTreeSet::new();
     for learnt in learnt.filter(|it| it.since <= time) {
         let Learnt { group, kind, api_versions, .. } = &*learnt;
-        let is_in_definitions =
-            definitions.iter().any(|it| it.name.split_once('.').is_some_and(|it| it.1 == group));
+        let is_in_definitions = definitions
+            .iter()
+            .any(|key| key.name.split_once('.').is_some_and(|(_, own)| own == group));
         for version in api_versions {
             let serves = |cluster: &Cluster| cluster.serves(version, kind);
             let is_used =

@@ -113,6 +113,13 @@ impl Node {
         self.set_link(&["master", "br0"])
     }
 
+    /// Drops all packets to the node's API server, or lets them pass again.
+    pub fn set_api_server_cut(&self, is_cut: bool) -> anyhow::Result<()> {
+        let verb = if is_cut { "--insert" } else { "--delete" };
+        let rule = format!("iptables {verb} INPUT -p tcp --dport 6443 -j DROP");
+        run::output(&mut self.shell(&rule)?).map(drop)
+    }
+
     /// Delays each packet from and to the node, until the process ends. Afterwards the link is cut.
     pub fn delay_link(&self, delay: Duration) -> anyhow::Result<Process> {
         let mut command = self.site.command("unshare");

@@ -155,7 +155,7 @@ fn live(scenario: &Scenario<'_>) {
     scenario.leave(scenario.narrow_role(agent));
     // The narrow role lacks these kinds of the fleet or with names in DNS, and those of the node autoscaler.
     let of_fleet = "carts customresourcedefinitions ingresses rolebindings roles secrets services";
-    let of_nodes = "configmaps csinodes daemonsets nodegroups persistentvolumeclaims \
+    let of_nodes = "configmaps csinodes daemonsets deployments nodegroups persistentvolumeclaims \
                     persistentvolumes poddisruptionbudgets storageclasses";
     let removed = of_fleet.split(' ').chain(of_nodes.split(' '));
     let mut expected: Vec<&str> = removed.chain([AUTHORITY_PATH]).collect();

@@ -3,6 +3,7 @@
 
 mod open;
 mod socket;
+mod spare;
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +17,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use jiff::Timestamp;
 use kogge_gossip::{Channel, Fence, Name};
-use kogge_model::locks;
+use kogge_model::{locks, names::is_hub};
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
@@ -25,12 +26,13 @@ use tokio::{
 };
 
 use self::open::{flat, quic_endpoint, quic_server};
+pub(crate) use self::spare::Spare;
 use crate::{
     certificate::PeerIdentity,
     identity::Identity,
     link::{Delivery, Link},
     link_event::LinkEvent,
-    peer::{LinkUse, Peer, PeerCommand},
+    peer::{LinkUse, Peer, PeerCommand, Routes},
     relay::Relay,
     side_server::SideStreamServer,
     side_stream::SideRequest,
@@ -140,7 +142,7 @@ impl Links {
         let links = self.clone();
         let name = to.clone();
         let (answer, response) = oneshot::channel();
-        let exchange = move |best| links.exchange(name, best, request, answer);
+        let exchange = move |routes| links.exchange(name, routes, request, answer);
         self.use_link(to, LinkUse::Request(Box::new(exchange)));
         response.await.ok()
     }
@@ -225,12 +227,16 @@ impl Links {
         link: &Link,
         command: impl FnOnce(Link) -> PeerCommand,
     ) {
-        // With this lock held, a new fence closes the peer's links only after it got this one.
-        let members = self.members();
-        if !admits(&members, peer) || self.peer(&peer.name).try_send(command(link.clone())).is_err()
-        {
+        if !self.send_if_admitted(peer, command(link.clone())) {
             link.close();
         }
+    }
+
+    /// Returns whether the peer's task has got the command.
+    fn send_if_admitted(&self, peer: &PeerIdentity, command: PeerCommand) -> bool {
+        // With this lock held, a new fence closes the peer's links only after it got this one.
+        let members = self.members();
+        admits(&members, peer) && self.peer(&peer.name).try_send(command).is_ok()
     }
 
     /// Runs one peer's task. It never waits for the peer, so it can use a link that the peer opens
@@ -275,7 +281,11 @@ impl Links {
                 peer.detour(&bytes);
             }
             PeerCommand::Recovered(link) => peer.prefer(&link),
+            PeerCommand::Spare(stream) => peer.keep_spare(stream),
             PeerCommand::Close => peer.close(),
+        }
+        if is_hub(name.as_str()) {
+            peer.offer_spares(|| self.clone().offer_spares(name.clone()));
         }
         if peer.has_link() {
             for link_use in peer.take_waiting() {
@@ -292,7 +302,7 @@ impl Links {
             LinkUse::Send { channel, bytes } => {
                 peer.send(channel, &bytes, || self.on_delivery(name));
             }
-            LinkUse::Request(send) => send(peer.best()),
+            LinkUse::Request(send) => send(peer.routes()),
             LinkUse::KeepOpen => {}
         }
     }
@@ -346,11 +356,11 @@ impl Links {
     }
 
     /// Sends a request over the best link. Opens a TCP connection for it if that link carries
-    /// frames only, or if the request failed there.
+    /// frames only, or if the request failed there. A member that accepts none may have a spare one.
     fn exchange<T: Send + 'static>(
         self,
         name: Name,
-        best: Option<Link>,
+        Routes { best, spare }: Routes,
         SideRequest { exchange, timeout: limit }: SideRequest<T>,
         answer: oneshot::Sender<T>,
     ) {
@@ -361,7 +371,11 @@ impl Links {
             {
                 return Ok(response);
             }
-            exchange(self.side_stream_by_tcp(&name).await?).await
+            let stream = match (self.side_stream_by_tcp(&name).await, spare) {
+                (Err(_), Some(spare)) => spare.take().await,
+                (dialled, _) => dialled?,
+            };
+            exchange(stream).await
         };
         tokio::spawn(async move {
             match timeout(limit, exchanging).map(flat).await {

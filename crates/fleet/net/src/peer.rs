@@ -1,12 +1,16 @@
 //! The links to one peer, the best first, and the frames and requests that wait for a link.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use kogge_gossip::Channel;
 use tokio::{task::JoinSet, time::Instant};
 
-use crate::link::{Delivery, Link};
+use crate::{
+    link::{Delivery, Link},
+    links::Spare,
+    side_stream::SideStream,
+};
 
 /// The most links to one peer. There may be several, since both ends dial.
 const MAX_LINKS: usize = 4;
@@ -39,6 +43,8 @@ pub(crate) enum PeerCommand {
     Detour { link: Link, bytes: Bytes },
     /// This link has delivered its late frame after all.
     Recovered(Link),
+    /// Keep this connection of the peer for the next request.
+    Spare(SideStream),
     /// Close all links.
     Close,
 }
@@ -50,14 +56,24 @@ pub(crate) enum LinkUse {
         bytes: Bytes,
     },
     /// A request over the best link.
-    Request(Box<dyn FnOnce(Option<Link>) + Send>),
+    Request(Box<dyn FnOnce(Routes) + Send>),
     /// Keeps a link open for a peer that cannot dial.
     KeepOpen,
+}
+
+/// The ways of a request to a peer, beside a new connection.
+pub(crate) struct Routes {
+    pub best: Option<Link>,
+    pub spare: Option<Arc<Spare>>,
 }
 
 #[derive(Default)]
 pub(crate) struct Peer {
     open: Vec<Link>,
+    /// `None` until the peer has offered a spare connection.
+    spare: Option<Arc<Spare>>,
+    /// The task that offers spare connections to this peer.
+    offering: JoinSet<()>,
     waiting: Vec<LinkUse>,
     /// The peer is not dialled before this time.
     pause_until: Option<Instant>,
@@ -75,8 +91,24 @@ impl Peer {
         !self.open.is_empty()
     }
 
-    pub fn best(&self) -> Option<Link> {
-        self.open.first().cloned()
+    pub fn routes(&self) -> Routes {
+        Routes { best: self.open.first().cloned(), spare: self.spare.clone() }
+    }
+
+    pub fn keep_spare(&mut self, stream: SideStream) {
+        self.spare.get_or_insert_default().replace(stream);
+    }
+
+    /// Runs the task of `offer` while there are only TCP links.
+    pub fn offer_spares<F: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        offer: impl FnOnce() -> F,
+    ) {
+        if !self.has_link() || self.open.iter().any(Link::is_quic) {
+            self.offering = JoinSet::new();
+        } else if self.offering.is_empty() {
+            self.offering.spawn(offer());
+        }
     }
 
     /// Queues a use until a link opens or dialling fails.
@@ -123,6 +155,8 @@ impl Peer {
 
     /// Adds a link: QUIC before TCP, and the newest first. Closes the oldest if there are too many.
     pub fn adopt(&mut self, link: Link) {
+        // The spare connection may have ended with the last link, without a notice.
+        self.offering = JoinSet::new();
         let is_tcp = |it: &Link| !it.is_quic();
         let first_tcp = self.open.iter().position(is_tcp).unwrap_or(self.open.len());
         let at = if link.is_quic() { 0 } else { first_tcp };
@@ -193,5 +227,6 @@ impl Peer {
 
     pub fn close(&mut self) {
         self.open.drain(..).for_each(|it| it.close());
+        self.spare = None;
     }
 }

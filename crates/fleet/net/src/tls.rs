@@ -30,6 +30,9 @@ const FRAMES: &[u8] = b"kogge-gossip/3";
 /// The ALPN protocol of TCP connections for one side stream.
 pub(crate) const SIDE_STREAM: &[u8] = b"kogge-beside/1";
 
+/// The ALPN protocol of TCP connections that wait for a side stream in the other direction.
+pub(crate) const SPARE: &[u8] = b"kogge-spare/1";
+
 /// A placeholder for the server name. The verifier takes the name from the certificate.
 pub(crate) const ANY_NAME: &str = "member";
 
@@ -40,6 +43,7 @@ pub(crate) struct Tls {
     pub client: Arc<ClientConfig>,
     /// The client configuration for side streams.
     pub side_client: Arc<ClientConfig>,
+    pub spare_client: Arc<ClientConfig>,
 }
 
 impl Tls {
@@ -61,17 +65,24 @@ impl Tls {
             .with_single_cert(chain.clone(), key())?;
         // No session resumption: each link checks the peer's certificate again.
         server.send_tls13_tickets = 0;
-        server.alpn_protocols = vec![FRAMES.to_vec(), SIDE_STREAM.to_vec()];
+        server.alpn_protocols = vec![FRAMES.to_vec(), SIDE_STREAM.to_vec(), SPARE.to_vec()];
         let mut client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .dangerous()
             .with_custom_certificate_verifier(verifier)
             .with_client_auth_cert(chain, key())?;
         client.resumption = Resumption::disabled();
-        let mut side = client.clone();
-        client.alpn_protocols = vec![FRAMES.to_vec()];
-        side.alpn_protocols = vec![SIDE_STREAM.to_vec()];
-        Ok(Self { server: Arc::new(server), client: Arc::new(client), side_client: Arc::new(side) })
+        let speaking = |protocol: &[u8]| {
+            let mut client = client.clone();
+            client.alpn_protocols = vec![protocol.to_vec()];
+            Arc::new(client)
+        };
+        Ok(Self {
+            server: Arc::new(server),
+            client: speaking(FRAMES),
+            side_client: speaking(SIDE_STREAM),
+            spare_client: speaking(SPARE),
+        })
     }
 }
 

@@ -370,6 +370,26 @@ async fn tcp_is_used_where_udp_is_blocked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn hub_without_udp_sends_requests_to_a_member_that_only_dials() {
+    let authority = fleet("f");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let tcp_only = listener.local_addr().unwrap().to_string();
+    let mut hub = options(member(&authority, "hub-1"), &[]);
+    hub.advertise = vec![tcp_only.clone()];
+    let hub = Gossip::start(hub).await.unwrap();
+    tokio::spawn(forward(listener, hub.address()));
+    let agent =
+        Options { seeds: vec![tcp_only], listen: None, ..options(member(&authority, "eu"), &[]) };
+    let _agent = Gossip::start(agent).await.unwrap();
+    sees(&hub, "eu", State::Alive).await;
+
+    let eu = name("eu");
+    wait_until_async(SOON, "the member answers", async || hub.report_of(&eu).await).await;
+    let many = futures::future::join_all((0..8).map(|_| hub.report_of(&eu))).await;
+    assert!(many.iter().all(Option::is_some));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn members_relay_to_their_own_hub_only() {
     let authority = fleet("f");
     let mut relay = options(member(&authority, "relay"), &[]);

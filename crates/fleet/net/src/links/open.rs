@@ -161,7 +161,7 @@ impl Links {
         &self,
         stream: TcpStream,
         config: Arc<rustls::ClientConfig>,
-    ) -> io::Result<(PeerIdentity, tokio_rustls::client::TlsStream<TcpStream>)> {
+    ) -> io::Result<(PeerIdentity, ClientStream)> {
         stream.set_nodelay(true)?;
         let name = ServerName::try_from(tls::ANY_NAME).map_err(io::Error::other)?;
         let stream = TlsConnector::from(config).connect(name, stream).await?;
@@ -223,10 +223,14 @@ impl Links {
         Ok((peer_in(session.peer_certificates())?, stream))
     }
 
-    /// Serves an accepted TCP connection: a link for frames, or one side stream.
+    /// Serves an accepted TCP connection: a link for frames, one side stream, or a spare one.
     async fn opened_tcp(&self, peer: &PeerIdentity, stream: ServerStream) {
         let name = &peer.name;
         let (socket, session) = stream.get_ref();
+        if session.alpn_protocol() == Some(tls::SPARE) {
+            self.send_if_admitted(peer, PeerCommand::Spare(Box::pin(stream)));
+            return;
+        }
         if session.alpn_protocol() != Some(tls::SIDE_STREAM) {
             let link = open_tcp(stream, name.clone(), self.inner.events.clone());
             return self.hand_over(peer, &link, PeerCommand::Adopt);
@@ -241,16 +245,26 @@ impl Links {
 
     /// Opens a TCP connection for one side stream.
     pub(super) async fn side_stream_by_tcp(&self, to: &Name) -> io::Result<SideStream> {
+        let (_, stream) = self.connect_by_tcp(to, self.tls().side_client).await?;
+        Ok(Box::pin(stream))
+    }
+
+    pub(super) async fn connect_by_tcp(
+        &self,
+        to: &Name,
+        config: Arc<rustls::ClientConfig>,
+    ) -> io::Result<(PeerIdentity, ClientStream)> {
         let stream =
             tcp::connect_any(resolve(&self.addresses(to)).await, HANDSHAKE_TIMEOUT).await?;
-        let (peer, stream) = self.tls_over(stream, self.tls().side_client).await?;
+        let (peer, stream) = self.tls_over(stream, config).await?;
         if peer.name != *to {
             return Err(io::Error::other("another member has this address"));
         }
-        Ok(Box::pin(stream))
+        Ok((peer, stream))
     }
 }
 
+type ClientStream = tokio_rustls::client::TlsStream<TcpStream>;
 type ServerStream = tokio_rustls::server::TlsStream<TcpStream>;
 
 /// Looks up host names. Omits those that cannot be resolved.

@@ -155,7 +155,8 @@ impl ReleaseController {
             client: admitted.client().for_request(Some(&request)),
             judge: judge(subject, self.renders.clone(), health),
             activity: activity.clone(),
-            withholds: capabilities::withholds(subject, storage.latest.as_ref()),
+            running: storage.latest.clone().filter(|_| !subject.to.is_remote()),
+            withholds: capabilities::withholds(subject),
             guard: self.renders.guard(subject, admitted, &done, storage.latest.as_ref()),
         };
         let to = subject.to.clone();

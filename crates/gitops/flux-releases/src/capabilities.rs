@@ -6,7 +6,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use jiff::Timestamp;
-use kogge_api::{Condition, Message, condition::CAPABILITIES_KEPT, learnt, reason};
+use kogge_api::{
+    Condition, Message, condition::CAPABILITIES_KEPT, find_condition, flux::HelmRelease, learnt,
+    reason,
+};
 use kogge_engine::cache::Object;
 use kogge_flux_core::context::Context;
 use kogge_model::{
@@ -49,18 +52,25 @@ impl Learnt {
     }
 }
 
-/// Returns the rule for one run of Helm. `running` is the revision that it builds on.
-pub(super) fn withholds(subject: &Subject, running: Option<&Stored>) -> Withholds {
+/// Returns the rule for one run of Helm.
+pub(super) fn withholds(subject: &Subject) -> Withholds {
     if subject.to.is_remote() {
-        return Arc::new(|_| Withheld::default());
+        return Arc::new(|_, _| Withheld::default());
     }
     let hub = subject.to.hub.clone();
     let target = Target::wanted(&subject.it);
-    let running = running.cloned();
-    Arc::new(move |rendered| {
-        let present = running.as_ref().map(Stored::objects).unwrap_or_default();
-        withheld(&hub, &clusters_for(&hub, &target, rendered), &present, Timestamp::MAX)
+    Arc::new(move |rendered, running| {
+        withheld(&hub, &clusters_for(&hub, &target, rendered), running, Timestamp::MAX)
     })
+}
+
+/// Whether an upgrade on a changed copy of the hub may hide APIs that the chart has seen on the hub itself.
+pub fn loses_apis(hubs: [&Context; 2], release: &HelmRelease, objects: &[Value]) -> bool {
+    let target = Target::wanted(release);
+    let [before, after] =
+        hubs.map(|hub| withheld(hub, &clusters_for(hub, &target, objects), &[], Timestamp::MAX));
+    find_condition(&release.status.conditions, CAPABILITIES_KEPT).is_some()
+        || !after.0.is_subset(&before.0)
 }
 
 /// The condition of a settled release whose chart has seen an API that it will not see again.
@@ -87,9 +97,9 @@ pub(super) async fn warning(
         return None;
     }
     let cause = format!(
-        "the next upgrade may render other objects, since the chart will not see {}, which a cluster of \
+        "the next upgrade may change objects, and delete some without data, since the chart will not see {}, which a cluster of \
          the release lacks",
-        list(&Vec::from_iter(&named.0), MOST_NAMED)
+        list(&named.0, MOST_NAMED)
     );
     let message = Message::from(cause).advice(
         "if the chart should go on seeing an API, apply its CRD to the hub; otherwise upgrade the \

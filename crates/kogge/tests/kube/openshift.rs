@@ -38,6 +38,14 @@ apiVersion: example.com/v1
 kind: Monitor
 metadata: {name: db}
 {{- end }}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: {{ required "OpenShift needs a claim" .Values.claim }}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+{{- end }}
 "#;
 
 fn start(name: &str) -> Option<Cluster> {
@@ -63,13 +71,19 @@ spec:
     ));
 }
 
-/// Returns when the hub has the objects of the release `name` with this tag.
-fn release_database(hub: &Api, name: &str, tag: u32) {
+/// Only the release `moved` has the value that the chart needs on OpenShift.
+fn database(name: &str, tag: u32) -> String {
+    let claim = if name == "moved" { "claim: uploads" } else { "" };
     let spec = format!(
-        "targetNamespace: {name}, values: {{tag: {tag}}}, install: {{disableWait: true}}, \
+        "targetNamespace: {name}, values: {{tag: {tag}, {claim}}}, install: {{disableWait: true}}, \
          upgrade: {{disableWait: true}}"
     );
-    apply(hub, &release("kogge-system", name, "db", &spec));
+    release("kogge-system", name, "db", &spec)
+}
+
+/// Returns when the hub has the objects of the release `name` with this tag.
+fn release_database(hub: &Api, name: &str, tag: u32) {
+    apply(hub, &database(name, tag));
     let verb = if tag == 1 { "InstallSucceeded" } else { "UpgradeSucceeded" };
     ready(hub, "kogge-system", &format!("hr/{name}"), verb);
     hub.shows(format!("get deploy db -n {name} -o yaml").as_str(), &format!("db:{tag}"));
@@ -122,7 +136,13 @@ fn chart_sees_only_the_kinds_of_its_own_clusters() {
     assert!(!found.contains("plain") && !found.contains("Monitor"), "{found}");
     assert_eq!(group_id(&eks.api(), "moved", 1), "");
 
+    let file = charts.dir.path().join("moved.yaml");
+    fs::write(&file, database("moved", 2)).unwrap();
+    let plan = hub.kogge(["plan", "-f", file.to_str().unwrap()]).out;
+    assert!(plan.contains("its chart will no longer see APIs"), "{plan}");
+
     release_database(hub, "moved", 2);
+    assert_eq!(hub.get("pvc uploads -n moved -o jsonpath={.metadata.deletionTimestamp}"), "");
     assert_eq!(group_id(&eks.api(), "moved", 2), "1001");
     assert_eq!(hub.get("monitors -n moved -o name"), "monitor.example.com/db\n");
     hub.wait_for("get helmrelease moved -n kogge-system -o yaml", "has no finding", |it| {

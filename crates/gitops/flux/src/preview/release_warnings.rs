@@ -2,11 +2,15 @@
 
 use kogge_api::flux::{HelmRelease, InstanceStage};
 use kogge_flux_kustomizations::Obstacle;
+use kogge_flux_releases::loses_apis;
 use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::side::{Expanded, Side};
+use super::{
+    Objects,
+    side::{Expanded, Side},
+};
 
 /// The warning for a Kustomization or a release whose values come from a Secret that changes. No render reads a Secret.
 pub(super) fn hidden_values(
@@ -21,6 +25,20 @@ pub(super) fn hidden_values(
         "not fully planned: its values from {} {} change, so any of its objects may change or be deleted",
         changed.kind, changed.name
     )))
+}
+
+/// The warning for the upgrade of a release for the fleet whose chart loses APIs. The renders have none of them.
+pub(super) fn lost_apis(
+    running: Option<&Value>,
+    sides: &[Side; 2],
+    planned: &Objects,
+) -> Option<Obstacle> {
+    let release = HelmRelease::deserialize(running.filter(|_| !planned.is_empty())?).ok()?;
+    let objects: Vec<Value> = planned.values().cloned().collect();
+    let why = "not fully planned: its chart will no longer see APIs that one of its clusters lacks, so objects \
+               that depend on them may change, or be deleted unless they have data";
+    loses_apis(sides.each_ref().map(|it| &*it.hub), &release, &objects)
+        .then(|| Obstacle::Waits(why.to_owned()))
 }
 
 /// The warning for a step from or to a release that was taken over from templates.

@@ -4,10 +4,11 @@
 //! and that makes each request with the rights of the HelmRelease.
 //!
 //! Reading order: this file, `program`, `process`, `arguments`, `schemas`, `gateway` with `waiting` and `activity`,
-//! `post_render`. `template` only renders, for plans.
+//! `post_render`, `capabilities`. `template` only renders, for plans.
 
 mod activity;
 mod arguments;
+mod capabilities;
 mod gateway;
 mod post_render;
 mod process;
@@ -33,14 +34,12 @@ pub use self::{
 };
 use self::{
     arguments::arguments,
-    post_render::Render,
     process::{Helm, failed},
 };
-use crate::{Action, Wanted, Withheld};
+use crate::{Action, Stored, Wanted, Withheld};
 
 /// The bytes of an error that a condition shows.
 const LONGEST_ERROR: usize = 2_000;
-const MOST_NAMED: usize = 3;
 
 /// One run of Helm.
 pub struct Job {
@@ -63,6 +62,8 @@ pub struct Job {
     pub client: Client,
     pub judge: Judge,
     pub activity: Activity,
+    /// The revision that a run for the fleet builds on.
+    pub running: Option<Stored>,
     pub withholds: Withholds,
     pub guard: Guard,
     pub is_shared: Shared,
@@ -73,8 +74,8 @@ pub struct Job {
 /// before the first write.
 pub type Guard = Arc<dyn Fn(Vec<Value>, &[Value]) -> Result<Vec<Value>, String> + Send + Sync>;
 
-/// Gets the objects of a first render, and returns the APIs that the chart must not see.
-pub type Withholds = Arc<dyn Fn(&[Value]) -> Withheld + Send + Sync>;
+/// Gets the objects of a render and those of the running revision. Returns the APIs that the chart must not see.
+pub type Withholds = Arc<dyn Fn(&[Value], &[Value]) -> Withheld + Send + Sync>;
 
 impl Job {
     fn renders(&self) -> bool {
@@ -92,47 +93,15 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
         let checked = tokio::task::spawn_blocking(move || schemas::check(&chart)).await;
         checked.map_err(|it| failed(it.into()))??;
     }
-    let mut helm = Helm::start(program, job, words, Withheld::default()).await?;
-    if job.renders() {
-        let mut render = helm.render(job).await?;
-        // Only the objects of a first render show which clusters the release is for.
-        if let Some((withheld, named)) = withheld_from(job, render.as_ref()).await? {
-            drop(helm);
-            helm = Helm::start(program, job, arguments(job, &named), withheld).await?;
-            render = helm.render(job).await.map_err(|why| with_cause(why, &named))?;
-            helm.reveal_apis();
-        }
+    let mut helm = if job.renders() {
+        let (helm, render) = capabilities::render(program, job).await?;
         helm.answer(render, job).await?;
-    }
+        helm
+    } else {
+        Helm::start(program, job, words, Withheld::default()).await?
+    };
     rendered();
     helm.finish().await
-}
-
-/// The APIs that the chart must not see, and those of them that it names. `None` if its render stands.
-async fn withheld_from(
-    job: &Job,
-    render: Option<&Render>,
-) -> Result<Option<(Withheld, Withheld)>, String> {
-    let withheld = render.map(|it| (job.withholds)(&it.objects)).unwrap_or_default();
-    if withheld.0.is_empty() {
-        return Ok(None);
-    }
-    let chart = job.chart.clone();
-    let search = tokio::task::spawn_blocking(move || {
-        Ok(withheld.named_in(&chart)?.map(|named| (withheld, named)))
-    });
-    search.await.map_err(|it| failed(it.into()))?
-}
-
-fn with_cause(error: String, Withheld(named): &Withheld) -> String {
-    if named.is_empty() {
-        return error;
-    }
-    let apis = text::list(&Vec::from_iter(named), MOST_NAMED);
-    format!(
-        "{error}; the chart did not see {apis}, which a cluster of the release lacks; to show an \
-         API anyway, apply its CRD to the hub"
-    )
 }
 
 /// Cuts an error to the length of a condition. Secrets must be hidden before.

@@ -150,6 +150,8 @@ fn merge_list(
             items.push((item, directive));
         }
     }
+    // Deletions come first. kubectl drops the UDP half of a port by deleting the number, and sends the TCP half again.
+    items.sort_by_key(|(_, directive)| *directive != Some(Directive::Delete));
     let inner = ty.and_then(Type::item);
     let mut out = if replace { Vec::new() } else { live.to_vec() };
     for (item, directive) in items {

@@ -498,6 +498,8 @@ fn strategic_patches_merge_lists_by_key() {
         &patch(named(&["z"])),
     );
     check_strategic(&list, &patch(json!([{"$patch": "delete", "name": "none"}])), &list);
+    let again = patch(json!([{"name": "a", "image": "2"}, {"$patch": "delete", "name": "a"}]));
+    check_strategic(&list, &again, &patch(json!([{"name": "a", "image": "2"}, {"name": "b"}])));
     let ports = |image: &str| json!({"containers": [{"name": "a", "image": image, "ports": [{"containerPort": 80}]}]});
     check_strategic(
         &ports("1"),

@@ -145,7 +145,12 @@ fn chosen<'a>(clusters: &'a [Cluster], named: &[String]) -> anyhow::Result<Vec<&
         return Ok(waiting);
     };
     let all = if held.is_empty() { "none".to_owned() } else { held.join(", ") };
-    bail!("cluster {other} is not held; held clusters: {all}")
+    let state = match clusters.iter().find(|it| it.metadata.name == *other) {
+        None => "it does not exist",
+        Some(cluster) if active(cluster, DEAD).is_some() => "its workloads may move already",
+        Some(_) => "it has not failed",
+    };
+    bail!("cluster {other} is not held, and {state}; held clusters: {all}")
 }
 
 /// The rows of [`show`], for programs.
@@ -391,7 +396,10 @@ mod tests {
     fn only_held_clusters_can_be_approved() {
         check(&[], Ok(&["asia"]));
         check(&["asia"], Ok(&["asia"]));
-        check(&["asia", "eu"], Err("cluster eu is not held; held clusters: asia"));
+        let dead =
+            "cluster eu is not held, and its workloads may move already; held clusters: asia";
+        check(&["asia", "eu"], Err(dead));
+        check(&["us"], Err("cluster us is not held, and it does not exist; held clusters: asia"));
         assert!(chosen(&[cluster("eu", true, false)], &[]).is_err());
     }
 }

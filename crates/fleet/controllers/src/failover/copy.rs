@@ -70,7 +70,8 @@ impl FailoverController {
             }
             for cluster in clusters {
                 let status = planned.report.get(&(it.placed.id.clone(), cluster.clone()));
-                let status = status.filter(|it| **it != MoveStatus::Moved);
+                let status =
+                    status.filter(|it| !matches!(it, MoveStatus::Moving(_) | MoveStatus::Moved));
                 evicted
                     .staying
                     .extend(status.map(|why| (it.key.clone(), format!("{cluster}: it {why}"))));

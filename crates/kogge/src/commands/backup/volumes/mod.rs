@@ -75,11 +75,13 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
+    let only_s3 =
+        "this command installs only Velero's plugin for S3, so the URL must be s3://BUCKET/PREFIX";
     ensure!(
-        !args.url.starts_with("gs://") && !args.url.starts_with("azure://"),
-        "this command installs only Velero's plugin for S3, so the URL must be s3://BUCKET/PREFIX; \
-         Google Cloud Storage serves S3 with an HMAC key at --s3-url https://storage.googleapis.com"
+        !args.url.starts_with("gs://"),
+        "{only_s3}; Google Cloud Storage serves S3 with an HMAC key at --s3-url https://storage.googleapis.com"
     );
+    ensure!(!args.url.starts_with("azure://"), "{only_s3}");
     ensure!(
         args.url.starts_with("s3://"),
         "clusters cannot write to a directory; the URL must be s3://BUCKET/PREFIX"

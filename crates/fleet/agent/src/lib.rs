@@ -36,6 +36,7 @@ mod namespaces;
 mod other_autoscalers;
 mod probe;
 mod quotas;
+mod released;
 pub mod remote_link;
 mod repair;
 pub mod rights;

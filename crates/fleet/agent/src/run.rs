@@ -18,11 +18,12 @@ use crate::{
     autoscaled::{self, Autoscaled},
     capacity::Capacity,
     config::Config,
-    effects::{self, EffectResult, FailureKind},
+    effects::{self, ApplyResult, EffectResult, FailureKind},
     inventory::Inventory,
     link::{Desired, HubLink},
     meter::{Meter, ObjectRequests, Operation},
     namespaces::Namespaces,
+    released::Unavailable,
     scale::{Autoscalers, NodeScaler},
     services::{self, Membership, lost::LostClusters},
     state::{State, Step},
@@ -170,6 +171,8 @@ async fn reconcile(
     state.standing.cluster.clone_from(&config.cluster);
     let mut autoscaled = shared.autoscaled.subscribe();
     state.set_autoscaled(autoscaled.borrow_and_update().clone());
+    let mut releases = shared.view.released();
+    let mut unavailable = Unavailable::default();
     let mut running = JoinSet::new();
     let (send, mut messages) = mpsc::channel(256);
     let mut receiving = std::pin::pin!(receive(link, &inventory, &shared.other_hub, send));
@@ -186,16 +189,24 @@ async fn reconcile(
             Ok(()) = autoscaled.changed() => {
                 state.set_autoscaled(autoscaled.borrow_and_update().clone());
             }
-            Some((kind, event)) = events.recv() => {
-                if changes_served_kinds(&kind, &event) {
-                    shared.definitions.send_replace(());
+            Ok(()) = releases.changed() => {
+                let repeated = unavailable.events(&releases.borrow_and_update());
+                for event in repeated {
+                    on_kind_event(shared, &mut state, &Unavailable::kind(), KindEvent::Watch(event));
                 }
-                if let KindEvent::Watch(event) = &event {
-                    shared.view.update_owned(&kind, event);
-                }
-                on_kind_event(&mut state, &kind, event);
             }
-            Some(Ok((key, done))) = running.join_next() => state.on_result(&key, done),
+            Some((kind, mut event)) = events.recv() => {
+                if let KindEvent::Watch(event) = &mut event {
+                    unavailable.correct(&kind, event, &releases.borrow());
+                }
+                on_kind_event(shared, &mut state, &kind, event);
+            }
+            Some(Ok((key, mut done))) = running.join_next() => {
+                if let EffectResult::Applied(ApplyResult { status: Some(status), .. }) = &mut done {
+                    releases.borrow().correct(&key, status);
+                }
+                state.on_result(&key, done);
+            }
             // The meter may have stopped waiting.
             Some(answer) = requests.recv() => drop(answer.send(state.census(Instant::now()))),
             () = tokio::time::sleep_until(state.next_retry()) => state.retry(Instant::now()),
@@ -305,7 +316,13 @@ fn changes_served_kinds(kind: &GroupKind, event: &KindEvent) -> bool {
         && matches!(event, KindEvent::Watch(it) if !matches!(it, WatchEvent::Broken(_)))
 }
 
-fn on_kind_event(state: &mut State, kind: &GroupKind, event: KindEvent) {
+fn on_kind_event(shared: &Shared, state: &mut State, kind: &GroupKind, event: KindEvent) {
+    if changes_served_kinds(kind, &event) {
+        shared.definitions.send_replace(());
+    }
+    if let KindEvent::Watch(event) = &event {
+        shared.view.update_owned(kind, event);
+    }
     match event {
         KindEvent::Watch(WatchEvent::Reset { items, version }) => {
             state.on_list(kind, &items, version.parse().unwrap_or(0));

@@ -32,6 +32,7 @@ use crate::{
     link::{ClusterState, WorkloadFault},
     metrics::{ClusterSums, sum_up},
     quotas::Quotas,
+    released::Released,
     watches::GroupKind,
 };
 
@@ -74,6 +75,11 @@ impl View {
     /// Notifies of changes. Several changes between two reads count as one.
     pub fn changes(&self) -> channel::Receiver<()> {
         self.changes.subscribe()
+    }
+
+    /// Returns the pods that serve although their Deployments do not count them, and their changes.
+    pub fn released(&self) -> channel::Receiver<Released> {
+        self.lock().released.subscribe()
     }
 
     /// Keeps the view up to date. Never returns.

@@ -34,6 +34,7 @@ use super::{
 use crate::{
     Config,
     link::{Desired, Report},
+    released::Released,
     view::View,
 };
 
@@ -217,6 +218,7 @@ impl<'a> Monitor<'a> {
 
     /// Finds the objects of each instance, and records their new versions.
     fn observe(&mut self) -> Vec<Objects> {
+        let released = self.view.released().borrow().clone();
         let kinds = self.watches.lock();
         let observe = |(owner, it): (&ObjectKey, &mut Monitored)| {
             // Each object is asked for, so that the missing ones get their requests together.
@@ -232,7 +234,7 @@ impl<'a> Monitor<'a> {
                 objects
                     .extend(labelled.into_iter().filter(|(key, _)| !it.entries.contains_key(key)));
             }
-            it.record(&objects);
+            it.record(&objects, &released);
             Some(objects)
         };
         self.instances.iter_mut().map(observe).collect()
@@ -240,17 +242,22 @@ impl<'a> Monitor<'a> {
 }
 
 impl Monitored {
-    fn record(&mut self, objects: &[(ObjectKey, Found)]) {
+    fn record(&mut self, objects: &[(ObjectKey, Found)], released: &Released) {
         let mut before = std::mem::take(&mut self.objects);
         for (key, found) in objects {
             let (Found::Object(seen) | Found::Expired(seen)) = found else { continue };
-            let Some(json) = &seen.json else { continue };
+            let Some(mut json) = seen.json.clone() else { continue };
+            if released.has(key) {
+                let mut live = parse(&json);
+                released.correct_object(&mut live);
+                json = live.to_string().into();
+            }
             let mut judged = before.remove(key).unwrap_or_default();
-            if judged.json != *json {
-                judged.json = json.clone();
+            if judged.json != json {
+                judged.json = json;
                 judged.verdict = None;
                 if key.group == "apps" {
-                    judged.availability = judged.availability.after(&parse(json));
+                    judged.availability = judged.availability.after(&parse(&judged.json));
                 }
             }
             self.objects.insert(key.clone(), judged);

@@ -13,11 +13,13 @@ use kogge_autoscale::{
 use kogge_client::watch::WatchEvent;
 use kogge_model::{Node, Phase, Pod, PodSpec, Quantity, ResourceName, Resources, object};
 use serde_json::{Value, json};
+use tokio::sync::watch;
 
 use crate::{
     faults::{Faults, pod_key},
     link::{ClusterState, ExportedServices},
     metrics::PodTally,
+    released::Released,
 };
 
 /// Names of exported services in a report. Gossip carries fewer of them.
@@ -30,6 +32,7 @@ pub(super) struct Contents {
     specs: BTreeSet<Arc<PodSpec>>,
     pub tally: PodTally,
     pub faults: Faults,
+    pub released: watch::Sender<Released>,
     pub nodes_listed: bool,
     pub are_nodes_outdated: bool,
     pods_listed: bool,
@@ -72,11 +75,22 @@ impl Contents {
                 for item in items {
                     self.put_pod(&item);
                 }
+                self.released.send_if_modified(|it| it.reset(self.pods.values().map(Arc::as_ref)));
                 self.pods_listed = true;
                 true
             }
-            WatchEvent::Applied(object) => self.put_pod(&object),
-            WatchEvent::Deleted(object) => self.pods.remove(&pod_key(&object)).is_some(),
+            WatchEvent::Applied(object) => {
+                let has_changed = self.put_pod(&object);
+                self.released.send_if_modified(|released| match self.pods.get(&pod_key(&object)) {
+                    Some(pod) => released.update(pod),
+                    None => released.remove(object::uid(&object)),
+                });
+                has_changed
+            }
+            WatchEvent::Deleted(object) => {
+                self.released.send_if_modified(|it| it.remove(object::uid(&object)));
+                self.pods.remove(&pod_key(&object)).is_some()
+            }
             WatchEvent::Broken(_) => false,
         };
         has_changed || has_new_signs

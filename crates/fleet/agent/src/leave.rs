@@ -3,6 +3,7 @@
 //!
 //! Field ownership stays. It identifies kogge's objects if the cluster joins again.
 
+use kogge_autoscale::ownership::give_back;
 use kogge_client::{Apply, Client, Error};
 use kogge_model::{
     Resource, object,
@@ -13,13 +14,60 @@ use serde_json::{Value, json};
 
 use crate::{FIELD_MANAGER, Namespaces, instances, inventory, tracked_object::owned_fields};
 
-/// Removes kogge's label from all objects of a cluster.
+/// The number of attempts to return a pod that others keep changing.
+const RETURN_ATTEMPTS: usize = 5;
+
+/// Removes kogge's label from all objects of a cluster, and returns the pods that the node
+/// autoscaler has released to their ReplicaSets.
 pub async fn unmark(client: &Client) -> Result<(), Error> {
     unmark_in(client, &Namespaces::default()).await
 }
 
 /// Like [`unmark`], within some namespaces. Skips the kinds that the agent may not list.
 pub async fn unmark_in(client: &Client, namespaces: &Namespaces) -> Result<(), Error> {
+    // Nobody repeats these steps, so a failure of one must not prevent the other.
+    let returned = return_pods(client, namespaces).await;
+    remove_labels(client, namespaces).await.and(returned)
+}
+
+/// No rollout would ever replace a pod that stays released.
+async fn return_pods(client: &Client, namespaces: &Namespaces) -> Result<(), Error> {
+    let pods = Resource::pods();
+    for namespace in namespaces.of(&pods) {
+        // Only the pods of Deployments have this label.
+        let listed = match client.list(&pods, namespace, "pod-template-hash").await {
+            // An agent that cannot see the pods has released none.
+            Err(error) if error.is_forbidden() || error.is_not_found() => continue,
+            listed => listed?,
+        };
+        for pod in listed {
+            match return_pod(client, pod).await {
+                Err(error) if !error.is_not_found() => return Err(error),
+                _ => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn return_pod(client: &Client, mut pod: Value) -> Result<(), Error> {
+    let pods = Resource::pods();
+    let mut attempts = 0;
+    while let Some(patch) = give_back(&pod) {
+        attempts += 1;
+        let namespace = object::namespace(&pod);
+        let name = object::name(&pod);
+        match client.merge(&pods, namespace, name, None, &patch).await {
+            Err(error) if error.is_conflict() && attempts < RETURN_ATTEMPTS => {
+                pod = client.get(&pods, namespace, name).await?;
+            }
+            patched => return patched.map(drop),
+        }
+    }
+    Ok(())
+}
+
+async fn remove_labels(client: &Client, namespaces: &Namespaces) -> Result<(), Error> {
     instances::forget(client).await?;
     // Imports keep the label, so that a later agent deletes their outdated endpoints.
     let selector = format!("{MANAGED_LABEL}=true,!{IMPORTED_LABEL}");

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use kogge_rig::Rig;
+use kogge_rig::{
+    Repository, Rig,
+    instances::{kustomization, policy},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -37,6 +40,14 @@ fn web() -> String {
 
 /// Starts a cluster in which `web` is alone on the second node, and fits on the first.
 fn start(strategy: &Value) -> Rig {
+    start_with(|rig, mut web| {
+        web["spec"]["strategy"] = strategy.clone();
+        rig.hub().apply(web);
+    })
+}
+
+/// Like [`start`], with another way to deploy `web`.
+fn start_with(deploy: impl FnOnce(&Rig, Value)) -> Rig {
     let rig = capacity::simulated(&["eu"]);
     let hub = rig.hub();
     hub.apply(namespace());
@@ -47,8 +58,7 @@ fn start(strategy: &Value) -> Rig {
     rig.pass_seconds(60);
     let mut web = capacity::deployment("web", 1);
     web["spec"]["minReadySeconds"] = 30.into();
-    web["spec"]["strategy"] = strategy.clone();
-    hub.apply(web);
+    deploy(&rig, web);
     rig.pass_seconds(40);
     assert_eq!(pods(&rig, "spec.nodeName"), ["default-2"]);
     hub.apply(AUTOSCALER);
@@ -57,7 +67,10 @@ fn start(strategy: &Value) -> Rig {
 
 /// Returns the fleet at the moment when the successor exists, and the name of the released pod.
 fn with_released_pod() -> (Rig, String) {
-    let rig = start(&json!({}));
+    until_released(start(&json!({})))
+}
+
+fn until_released(rig: Rig) -> (Rig, String) {
     let old = names(&rig).remove(0);
     for _ in 0..60 {
         rig.pass_seconds(1);
@@ -95,7 +108,8 @@ fn released_pod_goes_with_its_deployment_without_an_agent() {
 
 #[test]
 fn no_extra_pod_remains_of_a_release_that_is_overtaken_while_the_agent_is_down() {
-    let changes: [(fn(&Rig), usize); 4] = [
+    type Change = fn(&Rig);
+    let changes: [(Change, usize); 4] = [
         (|rig| rig.hub().delete("clusterautoscaler nodes --wait=false"), 1),
         (|rig| rig.hub().scale(web(), 0), 0),
         (
@@ -136,4 +150,69 @@ fn status_has_the_price_of_a_node_that_a_lone_pod_keeps() {
     rig.hub().patch("clusterautoscaler nodes", json!({"spec": {"protectLonePods": false}}));
     rig.pass_seconds(90);
     assert_eq!((rig.hub().get(kept).as_str(), nodes(&rig)), ("", 1));
+}
+
+/// The hub shows each text in every second until the node of `web` is gone.
+#[track_caller]
+fn check_throughout(rig: &Rig, shown: &[(&str, &str)]) {
+    for second in 0..150 {
+        for (object, text) in shown {
+            let found = rig.hub().get(*object);
+            assert!(found.contains(text), "after {second} s: {found}");
+        }
+        if nodes(rig) == 1 {
+            return;
+        }
+        rig.pass_seconds(1);
+    }
+    panic!("the node has stayed");
+}
+
+#[test]
+fn stage_goes_on_soaking_while_a_released_pod_serves() {
+    let rig = start_with(|rig, web| {
+        rig.hub().apply(
+            "{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {name: all}, \
+             spec: {resourceSelectors: [{apiVersion: apps/v1, kind: Deployment}], \
+             onFailure: Undo, stages: [{name: canary, soak: 1h}]}}",
+        );
+        rig.pass_seconds(10);
+        rig.hub().apply(web);
+    });
+    let stage = "clusterstagedrollout all -o jsonpath={.status.conditions[*].message}";
+    check_throughout(&rig, &[(stage, "soaks"), (&web(), "1/1")]);
+}
+
+#[test]
+fn instance_stays_healthy_while_a_released_pod_serves() {
+    let repository = Repository::with(&[("README", "the shop")]);
+    let rig = start_with(|rig, web| {
+        repository.commit(&[("app/all.yaml", web.to_string())]);
+        rig.hub().apply("{apiVersion: v1, kind: Namespace, metadata: {name: kogge-system}}");
+        rig.hub().apply(repository.source("kogge-system", "shop", "10s"));
+        rig.hub().apply(policy("app", "", "") + &kustomization("app", "shop", "app", ""));
+        rig.pass_seconds(10);
+    });
+    let health = "kustomization app -n kogge-system -o \
+                  jsonpath={.status.conditions[?(@.type=='WorkloadsHealthy')].message}";
+    check_throughout(&rig, &[(health, "healthy on 1 of 1")]);
+}
+
+#[test]
+fn crash_of_a_released_pod_is_an_outage() {
+    let (rig, old) = with_released_pod();
+    let available = format!("{} -o jsonpath=<{{.status.availableReplicas}}>", web());
+    rig.pass_seconds(6);
+    assert_eq!(rig.hub().get(&available), "<1>");
+    rig.cluster("eu").annotate(format!("pod {old} -n {NAMESPACE}"), "kogge.dev/sim-fault=crash");
+    rig.pass_seconds(6);
+    assert_eq!(rig.hub().get(&available), "<>");
+}
+
+#[test]
+fn cluster_that_leaves_keeps_no_released_pod() {
+    let (mut rig, _) = with_released_pod();
+    rig.unjoin("eu");
+    rig.pass_seconds(60);
+    assert_eq!(pods(&rig, "metadata.ownerReferences[*].kind"), ["ReplicaSet"]);
 }

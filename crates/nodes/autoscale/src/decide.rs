@@ -9,7 +9,7 @@ use kogge_api::{
 use kogge_model::Resources;
 
 use crate::{
-    down::{return_pods, scale_down},
+    down::{forget_evictions, return_pods, scale_down},
     input::{Broken, Budgets, Group, Observed, Spec},
     memory::{GroupMemory, NodeMemory, Timers},
     plan::{Effect, Plan, has_unneeded_taint, takes_any_pod},
@@ -26,6 +26,7 @@ pub fn decide(observed: &Observed) -> Plan {
     let groups: Vec<&Group> = observed.objects.groups.values().flatten().collect();
     let mut round = run(observed, &scaling, &groups, observed.memory.timers.clone());
     return_pods(&mut round);
+    forget_evictions(&mut round);
     let mut plan = Plan::default();
     let effects = std::mem::take(&mut round.effects).into_iter();
     plan.effects = effects.map(|effect| (author(&round, &effect), effect)).collect();

@@ -20,7 +20,7 @@ const PAUSES: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins
 pub(crate) const FORGET_TIME: SignedDuration = SignedDuration::from_hours(3);
 
 /// The time after which a lone pod gets another successor if its last one has failed.
-const RETRY_TIME: SignedDuration = SignedDuration::from_hours(6);
+pub(crate) const RETRY_TIME: SignedDuration = SignedDuration::from_hours(6);
 
 /// The number of added and removed nodes that an autoscaler can explain.
 const MAX_CHANGES: usize = 200;
@@ -98,6 +98,9 @@ pub(crate) struct NodeMemory {
     /// By the uid of a lone pod.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_starts: BTreeMap<String, FailedStart>,
+    /// The times of recent evictions, which the watch may not have reported yet, by the uid of a pod.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub evictions: BTreeMap<String, Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pause: Option<Pause>,
 }
@@ -110,6 +113,9 @@ pub(crate) struct FailedStart {
     pub cause: String,
     /// The successor existed and did not serve, so the workload might not survive an eviction.
     pub was_unready: bool,
+    /// The pod's namespace, if the agent lacks the right to patch pods there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forbidden_in: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -196,17 +202,32 @@ impl Memory {
     }
 
     /// Records that the API server has refused to release a pod, so that its drain does not wait.
-    pub fn refuse_release(&mut self, pod: &Pod, now: Timestamp, error: &str) {
+    pub fn refuse_release(&mut self, pod: &Pod, now: Timestamp, error: &str, lacks_right: bool) {
         if let Some(node) = pod.node.as_ref().and_then(|name| self.timers.nodes.get_mut(name)) {
             let cause = format!("kogge could not start a second pod ({error})");
-            node.failed_starts.insert(pod.uid.clone(), FailedStart::new(now, cause, false));
+            let forbidden_in = lacks_right.then(|| pod.namespace.clone());
+            let failed = FailedStart { forbidden_in, ..FailedStart::new(now, cause, false) };
+            node.failed_starts.insert(pod.uid.clone(), failed);
+        }
+    }
+
+    /// Returns the namespaces in which a release has failed for want of the right to patch pods.
+    pub fn forbidden_namespaces(&self) -> BTreeSet<String> {
+        let failed = self.timers.nodes.values().flat_map(|it| it.failed_starts.values());
+        failed.filter_map(|it| it.forbidden_in.clone()).collect()
+    }
+
+    /// Records that the agent may now patch the pods of a namespace.
+    pub fn allow_releases(&mut self, namespace: &str) {
+        for node in self.timers.nodes.values_mut() {
+            node.failed_starts.retain(|_, it| it.forbidden_in.as_deref() != Some(namespace));
         }
     }
 }
 
 impl FailedStart {
     pub fn new(now: Timestamp, cause: String, was_unready: bool) -> Self {
-        Self { until: now + RETRY_TIME, cause, was_unready }
+        Self { until: now + RETRY_TIME, cause, was_unready, forbidden_in: None }
     }
 }
 

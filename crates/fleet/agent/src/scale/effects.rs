@@ -7,7 +7,7 @@ use kogge_api::{kind::NODE_GROUP, reason};
 use kogge_autoscale::{
     DRAINING_ANNOTATION, Effect, UNNEEDED_TAINT, WAS_CORDONED, has_to_move, ownership,
 };
-use kogge_client::{Client, Error, Fault};
+use kogge_client::{Access, Client, Error, Fault};
 use kogge_model::{Pod, Resource, object, well_known::DELETE_NODE};
 use serde_json::{Value, json};
 
@@ -30,8 +30,21 @@ pub(super) struct Applied {
     pub events: BTreeMap<Option<String>, Vec<AgentEvent>>,
     /// The groups that the API server has refused to enlarge, with its errors.
     pub refused: Vec<(String, String)>,
-    /// The pods that the API server has refused to release, with its errors.
-    pub unreleased: Vec<(Arc<Pod>, String)>,
+    pub unreleased: Vec<Unreleased>,
+}
+
+/// A pod that the API server has refused to release, and would refuse again.
+pub(super) struct Unreleased {
+    pub pod: Arc<Pod>,
+    pub error: String,
+    /// The agent may not patch the pod. Otherwise admission has refused the patch.
+    pub lacks_right: bool,
+}
+
+/// Whether the agent may patch the pods of a namespace. `None` if the cluster does not answer.
+pub(super) async fn may_release(client: &Client, namespace: &str) -> Option<bool> {
+    let access = Access { verb: "patch", group: "", resource: "pods", namespace, name: "" };
+    client.can_i(access).await.ok()
 }
 
 /// Applies the effects in order, and then the evictions in parallel. The next round decides again
@@ -68,9 +81,12 @@ pub(super) async fn apply(
                 applied.refused.push((group.clone(), error.fault.to_string()));
             }
             (Effect::Release { pod, .. }, Err(error))
-                if !(error.is_conflict() || error.is_unreachable()) =>
+                if matches!(error.fault, Fault::Forbidden(_) | Fault::Invalid(_)) =>
             {
-                applied.unreleased.push((pod.clone(), error.fault.to_string()));
+                let lacks_right = error.is_forbidden()
+                    && may_release(client, &pod.namespace).await == Some(false);
+                let error = error.fault.to_string();
+                applied.unreleased.push(Unreleased { pod: pod.clone(), error, lacks_right });
             }
             _ => {}
         }

@@ -26,7 +26,7 @@ use tokio::{
 };
 
 use self::{
-    effects::Applied,
+    effects::{Applied, Unreleased},
     pod_events::Wanted,
     report::{LastReport, Summary},
     stored::Stored,
@@ -242,6 +242,7 @@ impl NodeScaler {
     async fn apply(&mut self, specs: &BTreeMap<String, Spec>, plan: Plan) {
         // An autoscaler that cannot run for the moment keeps its timers.
         let is_complete = !specs.is_empty() || self.last_reports.is_empty();
+        let forbidden = plan.memory.forbidden_namespaces();
         if is_complete {
             self.stored.save(&self.client, &self.cluster, plan.memory).await;
         }
@@ -250,12 +251,21 @@ impl NodeScaler {
         for (group, error) in refused {
             self.stored.change(|memory| memory.pause_group(&group, (self.now)(), &error));
         }
-        for (pod, error) in unreleased {
-            self.stored.change(|memory| memory.refuse_release(&pod, (self.now)(), &error));
+        for Unreleased { pod, error, lacks_right } in unreleased {
+            self.stored.change(|it| it.refuse_release(&pod, (self.now)(), &error, lacks_right));
+        }
+        let mut lacking = Vec::new();
+        for namespace in forbidden {
+            if effects::may_release(&self.client, &namespace).await == Some(true) {
+                self.stored.change(|memory| memory.allow_releases(&namespace));
+            } else {
+                lacking.push(format!("patch pods in {namespace}"));
+            }
         }
         for (name, mut outcome) in plan.outcomes {
             let protects = specs.get(&name).is_some_and(|it| it.protects_lone_pods);
             let refused = self.watched.refused(protects).chain(self.stored.refused());
+            let refused = refused.chain(lacking.iter().filter(|_| protects).cloned());
             outcome.reasons.extend(report::rights_missing(refused));
             let mut summary = report::summary(&self.cluster, outcome);
             summary.events.extend(events.remove(&Some(name.clone())).unwrap_or_default());

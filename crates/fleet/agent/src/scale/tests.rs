@@ -48,10 +48,19 @@ async fn node_with_a_pod_that_the_watch_has_missed_stays() {
 
 /// Applies the effects to groups of size 1, on a cluster that refuses every request.
 async fn refuse(effects: Vec<Effect>) -> effects::Applied {
-    let client = kogge_client::from_service(tower::service_fn(|_| {
-        let status = json!({"kind": "Status", "code": 403, "message": "no"}).to_string();
-        let body = http_body_util::Full::new(bytes::Bytes::from(status));
-        std::future::ready(http::Response::builder().status(403).body(body))
+    fail(403, true, effects).await
+}
+
+/// Like [`refuse`], with this status code, and this answer to a review of the agent's rights.
+async fn fail(code: u16, has_right: bool, effects: Vec<Effect>) -> effects::Applied {
+    let client = kogge_client::from_service(tower::service_fn(move |request: http::Request<_>| {
+        let (code, answer) = if request.uri().path().ends_with("selfsubjectaccessreviews") {
+            (201, json!({"status": {"allowed": has_right}}))
+        } else {
+            (code, json!({"kind": "Status", "code": code, "message": "no"}))
+        };
+        let body = http_body_util::Full::new(bytes::Bytes::from(answer.to_string()));
+        std::future::ready(http::Response::builder().status(code).body(body))
     }));
     let mut watched = listed();
     for name in ["cheap", "dear"] {
@@ -67,11 +76,24 @@ async fn refused_groups(effects: Vec<Effect>) -> Vec<String> {
     refuse(effects).await.refused.into_iter().map(|(group, _)| group).collect()
 }
 
-#[tokio::test]
-async fn refused_release_is_reported() {
+fn release() -> Vec<Effect> {
     let at = jiff::Timestamp::UNIX_EPOCH;
-    let release = Effect::Release { pod: Arc::default(), deployment: "uid".into(), at };
-    assert_eq!(refuse(vec![release]).await.unreleased.len(), 1);
+    vec![Effect::Release { pod: Arc::default(), deployment: "uid".into(), at }]
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_lasting_error_counts_as_a_refused_release() {
+    for (code, refusals) in [(400, 1), (403, 1), (422, 1), (401, 0), (429, 0), (500, 0)] {
+        assert_eq!(fail(code, true, release()).await.unreleased.len(), refusals, "{code}");
+    }
+}
+
+#[tokio::test]
+async fn missing_right_to_patch_pods_differs_from_a_refusal_by_admission() {
+    for has_right in [false, true] {
+        let applied = fail(403, has_right, release()).await;
+        assert_eq!(applied.unreleased[0].lacks_right, !has_right);
+    }
 }
 
 #[test]

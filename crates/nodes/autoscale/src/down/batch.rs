@@ -3,7 +3,7 @@
 //! The scheduler does not follow the simulation. It may put a small pod into the only gap that a
 //! large one fits. So pods go together only if each has a place whatever the others take.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::{Pod, Resources};
 
@@ -31,6 +31,7 @@ pub(super) fn next<'a>(
     for number in &candidate.pods {
         largest.raise_to(&round.pod(*number).spec.requests);
     }
+    let evicted = evicted(round);
     let mut batch = Batch::new();
     let mut fewest = usize::MAX;
     let mut spent: BTreeMap<(&str, &str), i64> = BTreeMap::new();
@@ -40,18 +41,23 @@ pub(super) fn next<'a>(
         let budget = budgets.of(pod).into_iter().find(|it| it.counts(pod));
         let mut spent =
             budget.map(|it| (spent.entry((&it.namespace, &it.name)).or_default(), it.allowed));
-        if spent.as_ref().is_some_and(|(spent, allowed)| **spent >= *allowed)
+        let is_spent = spent.as_ref().is_some_and(|(spent, allowed)| **spent >= *allowed);
+        if (is_spent && !budget.is_some_and(|it| it.allows_after_successor))
             || batch.iter().any(|(other, _)| round.snapshot.interact(class, round.classes[*other]))
         {
             continue;
         }
-        let Some(mut effect) = effect(round, candidate.at, number, &batch, budgets) else {
+        let leaving = Leaving { batch: &batch, evicted: &evicted };
+        let Some(mut effect) = effect(round, candidate.at, number, leaving, budgets) else {
             continue;
         };
         let beside =
             is_release(&effect).then(|| places(round, number, destinations.clone(), &largest));
         let mut found = beside.flatten();
-        if !is_release(&effect) || (found.is_none() && lone::has_consent(pod, budgets)) {
+        if !is_release(&effect) || (found.is_none() && lone::has_consent(round, pod, budgets)) {
+            if is_spent {
+                continue;
+            }
             effect = Effect::Evict(pod.clone());
             let mark = round.snapshot.mark();
             round.snapshot.bind(candidate.at, class, -1);
@@ -73,6 +79,25 @@ pub(super) fn next<'a>(
     batch.into_iter().map(|(_, effect)| effect).collect()
 }
 
+/// Returns the pods of all nodes that have been evicted, and still seem to run.
+fn evicted(round: &Round<'_>) -> Vec<usize> {
+    let mut all = Vec::new();
+    for machine in round.machines.iter().filter(|it| !it.memory.evictions.is_empty()) {
+        all.extend(machine.pods.iter().copied().filter(|number| {
+            let pod = round.pod(*number);
+            !pod.deleting() && machine.memory.evictions.contains_key(&pod.uid)
+        }));
+    }
+    all
+}
+
+/// The pods that leave before the next one of a batch.
+#[derive(Clone, Copy)]
+struct Leaving<'a> {
+    batch: &'a Batch,
+    evicted: &'a [usize],
+}
+
 fn is_release(effect: &Effect) -> bool {
     matches!(effect, Effect::Release { .. })
 }
@@ -83,7 +108,7 @@ fn effect<'a>(
     round: &Round<'a>,
     at: usize,
     number: usize,
-    batch: &Batch,
+    Leaving { batch, evicted }: Leaving<'_>,
     budgets: &Budgets<'a>,
 ) -> Option<Effect> {
     let pod = round.pod(number);
@@ -91,15 +116,24 @@ fn effect<'a>(
         let all = batch.iter().map(|(other, effect)| (round.pod(*other), effect));
         all.filter(|(other, _)| other.namespace == pod.namespace)
     };
-    let is_sibling = |other: &Pod| other.ready && other.workload() == pod.workload();
-    let leaving = neighbours().filter(|(other, _)| is_sibling(other)).count();
+    let is_sibling = |other: &Pod| {
+        other.ready && other.namespace == pod.namespace && other.workload() == pod.workload()
+    };
+    let others = batch.iter().map(|(other, _)| other).chain(evicted);
+    let siblings = others.filter(|other| **other != number && is_sibling(round.pod(**other)));
+    let leaving = siblings.collect::<BTreeSet<_>>().len();
     let replicas = round.workloads.of(pod);
-    if !lone::is_protected(round, at, pod) || replicas.ready > leaving + 1 {
+    let disk = lone::common_disk(round, at, pod);
+    if !lone::is_protected(round, at, pod) || (disk.is_none() && replicas.ready > leaving + 1) {
         return Some(Effect::Evict(pod.clone()));
     }
     // The replacement of a sibling is on its way, and will end this pod's time alone.
     let moved = replicas.youngest_unready.zip(round.machines[at].memory.drain.as_ref());
-    if leaving > 0 || moved.is_some_and(|(created, drain)| is_new(created, drain)) {
+    let is_awaited = leaving > 0 || moved.is_some_and(|(created, drain)| is_new(created, drain));
+    // That replacement cannot start while this pod has the disk of both.
+    let is_blocking =
+        disk.is_some_and(|it| replicas.ready > 1 || round.workloads.is_wanted(&pod.namespace, it));
+    if is_awaited && !is_blocking {
         return None;
     }
     match lone::departure(round, at, pod, budgets) {

@@ -8,7 +8,7 @@ use kogge_model::Pod;
 
 use super::{holds::Candidate, released};
 use crate::{
-    input::{Budgets, Observed},
+    input::{Budgets, MAX_START_TIME, Observed},
     memory::{Drain, Pause},
     plan::{Effect, has_to_move},
     round::{LOWEST_PRIORITY, Round, Stage},
@@ -26,6 +26,9 @@ const REPLACE_TIME: SignedDuration = SignedDuration::from_secs(1);
 const REFUSED_TIME: SignedDuration = SignedDuration::from_mins(2);
 const READY_TIME: SignedDuration = SignedDuration::from_mins(5);
 const GRACE_TIME: SignedDuration = SignedDuration::from_mins(10);
+
+/// Time for the watch to report an eviction. The API server has refused the eviction otherwise.
+const WATCH_TIME: SignedDuration = SignedDuration::from_mins(1);
 
 /// Cordons a node, and returns its name.
 pub(super) fn cordon<'a>(round: &mut Round<'a>, at: usize) -> &'a str {
@@ -60,7 +63,9 @@ pub(super) fn advance<'a>(
     let unsettled = unsettled(round, &drain);
     let (limit, cause) = match (candidate.terminating, unsettled) {
         // A released pod has shorter limits of its own.
-        (0, _) if !candidate.released.is_empty() => (GRACE_TIME, "a successor did not start"),
+        (0, _) if !candidate.released.is_empty() => {
+            (MAX_START_TIME + GRACE_TIME, "a successor did not start")
+        }
         (0, None) => (REFUSED_TIME, "its pods could not be evicted"),
         (0, Some(_)) => (READY_TIME, "the moved pods did not become ready"),
         _ => (GRACE_TIME, "an evicted pod did not end"),
@@ -95,7 +100,7 @@ pub(super) fn advance<'a>(
     } else if drain.pods > 0 {
         if has_paused && candidate.terminating == 0 && unsettled.is_none_or(|it| it.node.is_some())
         {
-            round.effects.extend(batch);
+            start_batch(round, at, batch);
         }
     } else if let Some(pod) = unsettled.filter(|_| idle < READY_TIME) {
         let message = format!("pod {}/{} is not ready yet", pod.namespace, pod.name);
@@ -105,6 +110,23 @@ pub(super) fn advance<'a>(
         remove(round, at, candidate.supply, &cause);
     }
     moves_pods
+}
+
+/// Adds a batch to the round, and records its evictions for the other drains and the next rounds.
+fn start_batch(round: &mut Round<'_>, at: usize, batch: Vec<Effect>) {
+    for effect in &batch {
+        if let Effect::Evict(pod) = effect {
+            round.machines[at].memory.evictions.entry(pod.uid.clone()).or_insert(round.now);
+        }
+    }
+    round.effects.extend(batch);
+}
+
+/// Drops the records of evictions that the watch must have reported.
+pub(crate) fn forget_evictions(round: &mut Round<'_>) {
+    for machine in &mut round.machines {
+        machine.memory.evictions.retain(|_, time| round.now.duration_since(*time) < WATCH_TIME);
+    }
 }
 
 fn wait_for_pods(round: &mut Round<'_>, at: usize, owner: usize, message: String) {

@@ -7,7 +7,7 @@ use kogge_api::{nodes::InstanceState, reason};
 use kogge_model::{Eviction, Pod, ResourceName, Resources, well_known::KUBE_SYSTEM};
 use kogge_scheduling::Prepared;
 
-use super::lone::{self, Departure};
+use super::lone::{self, Departure, Kept};
 use crate::{
     input::{Budgets, Spec},
     memory::Pause,
@@ -30,9 +30,6 @@ const NODE_ANNOTATIONS: [&str; 3] = [
     "karpenter.sh/do-not-disrupt",
     "karpenter.sh/do-not-consolidate",
 ];
-
-/// The reason and the cause of a node that stays.
-pub(super) type Kept = (&'static str, String);
 
 /// A node that may go if its pods fit elsewhere.
 #[derive(Default)]
@@ -70,9 +67,27 @@ pub(super) fn examine<'a>(
     require(machine.stage == Stage::Ready, "Unready", || {
         "it is not ready, and is removed if it stays so for 20 minutes".to_owned()
     })?;
-    if let Some(cause) = Pause::cause(machine.memory.pause.as_ref(), round.now) {
-        return Err(("RecentlyFailed", cause.to_owned()));
+    let candidate = Candidate { at, supply, ..Candidate::default() };
+    let found = examine_pods(round, candidate, spec, budgets, is_rolling);
+    match Pause::cause(machine.memory.pause.as_ref(), round.now) {
+        // A lone pod keeps its node beyond the pause, and the status has its cost.
+        Some(cause) if !found.as_ref().is_ok_and(|it| it.lone_pod.is_some()) => {
+            Err(("RecentlyFailed", cause.to_owned()))
+        }
+        _ => found,
     }
+}
+
+/// Checks the pods of the candidate's node, and adds them to the candidate.
+fn examine_pods<'a>(
+    round: &Round<'a>,
+    mut candidate: Candidate,
+    spec: &Spec,
+    budgets: &Budgets<'a>,
+    is_rolling: bool,
+) -> Result<Candidate, Kept> {
+    let at = candidate.at;
+    let machine = &round.machines[at];
     let has_nominee = machine.pods.iter().any(|it| round.pod(*it).node.is_none());
     require(!machine.is_awaited && !has_nominee, "Needed", || "waiting pods fit on it".to_owned())?;
     let pods = || machine.pods.iter().map(|number| (*number, round.pod(*number)));
@@ -82,14 +97,19 @@ pub(super) fn examine<'a>(
     })?;
     let reads_budgets =
         !is_rolling || !(machine.is_draining || machine.memory.unneeded_since.is_some());
-    let mut candidate = Candidate { at, supply, utilization, ..Candidate::default() };
+    candidate.utilization = utilization;
     for (number, pod) in pods() {
         if let Some(end) = pod.deleted_at {
             candidate.terminating +=
                 usize::from(has_to_move(pod) && round.now.duration_since(end) < OVERDUE_TIME);
             continue;
         }
-        if let Some((reason, cause)) = hold(round, spec, pod, budgets, reads_budgets) {
+        let is_satisfied_later = || {
+            matches!(budgets.of(pod)[..], [one] if one.allows_after_successor)
+                && lone::needs_successor(round, at, pod, budgets)
+        };
+        let obeys_budget = reads_budgets && !is_satisfied_later();
+        if let Some((reason, cause)) = hold(round, spec, pod, budgets, obeys_budget) {
             return Err((reason, format!("pod {}/{} {cause}", pod.namespace, pod.name)));
         }
         if pod.released_at.is_some() {
@@ -124,16 +144,16 @@ fn find_lone_pods<'a>(
     for &number in &candidate.pods {
         let pod = round.pod(number);
         let counts = is_settled || round.machines[at].memory.failed_starts.contains_key(&pod.uid);
-        if !counts || !lone::is_protected(round, at, pod) || round.workloads.of(pod).ready > 1 {
+        if !counts || !lone::is_lone(round, at, pod) {
             continue;
         }
         match lone::departure(round, at, pod, budgets) {
             Departure::StartFirst(_) => {
-                candidate.starting_first.push((number, lone::has_consent(pod, budgets)));
+                candidate.starting_first.push((number, lone::has_consent(round, pod, budgets)));
             }
             Departure::Evict => {}
-            Departure::Stay(cause) => {
-                candidate.lone_pod = Some(lone::kept(pod, &cause));
+            Departure::Stay(kept) => {
+                candidate.lone_pod = Some(kept);
                 return;
             }
         }

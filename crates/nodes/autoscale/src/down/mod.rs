@@ -17,11 +17,8 @@ use jiff::SignedDuration;
 use kogge_api::reason;
 use kogge_model::{duration, text};
 
-pub(crate) use self::released::return_pods;
-use self::{
-    holds::{Candidate, Kept},
-    simulate::Simulation,
-};
+pub(crate) use self::{drain::forget_evictions, released::return_pods};
+use self::{holds::Candidate, lone::Kept, simulate::Simulation};
 use crate::{
     input::Budgets,
     memory::Pause,
@@ -71,7 +68,7 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
         };
         match simulation.remove(round, &candidate) {
             Ok(()) if is_draining => {
-                is_rolling |= drain::advance(round, &candidate, batch, budgets)
+                is_rolling |= drain::advance(round, &candidate, batch, budgets);
             }
             Ok(()) => unneeded.push(candidate),
             Err(kept) => {
@@ -93,7 +90,8 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
     remove_lost(round, owner);
 }
 
-/// Reports the nodes that stay only for their lone pods. Each other one gets the simulation's reason.
+/// Reports the nodes that would be removed or replaced without their lone pods. Each other one gets
+/// the simulation's reason.
 fn count_held(
     round: &mut Round<'_>,
     owner: usize,
@@ -103,9 +101,17 @@ fn count_held(
     let mark = round.snapshot.mark();
     let moves = round.moves.len();
     let mut supplies = Vec::new();
+    let mut tries = if round.autoscalers[owner].spec.replaces { replace::MAX_TRIED } else { 0 };
     for mut candidate in held {
         candidate.starting_first.clear();
-        match simulation.remove(round, &candidate) {
+        let mut found = simulation.remove(round, &candidate);
+        if found.is_err() && tries > 0 {
+            tries -= 1;
+            if replace::cheaper(round, owner, &mut simulation, &candidate).is_some() {
+                found = Ok(());
+            }
+        }
+        match found {
             Ok(()) => supplies.push(candidate.supply),
             Err(kept) => keep(round, candidate.at, kept),
         }

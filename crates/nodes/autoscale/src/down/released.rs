@@ -4,7 +4,7 @@
 //! The pod itself has the mark and the time of its release, so neither step needs the memory.
 
 use jiff::SignedDuration;
-use kogge_model::Pod;
+use kogge_model::{Pod, duration};
 
 use super::holds::Candidate;
 use crate::{
@@ -17,12 +17,12 @@ use crate::{
 /// Time for the ReplicaSet to create the successor. Admission has refused it otherwise.
 const CREATE_TIME: SignedDuration = SignedDuration::from_mins(1);
 
-/// Time for the successor to become ready. The Deployment counts no ready pod meanwhile, so this is
-/// less than the five minutes after which an application fails over by default.
-const START_TIME: SignedDuration = SignedDuration::from_mins(4);
+/// Time for the successor to get a node. It ends before a drain gives up for that cause, so that
+/// the failure is recorded.
+const SCHEDULE_TIME: SignedDuration = SignedDuration::from_mins(4);
 
-/// Time for the successor and for the eviction. A webhook has refused the eviction otherwise.
-const END_TIME: SignedDuration = SignedDuration::from_mins(5);
+/// Time for the eviction after the successor's own. A webhook has refused the eviction otherwise.
+const EVICT_TIME: SignedDuration = SignedDuration::from_mins(1);
 
 /// Takes the next step for each released pod of a draining node. An error ends the drain.
 pub(super) fn advance<'a>(
@@ -39,27 +39,44 @@ pub(super) fn advance<'a>(
             continue;
         };
         let is_replaced = deployment.is_available && round.workloads.of(pod).has_staying;
-        if let Some(failed) = failure(round, pod, is_replaced) {
-            result = Err(format!("pod {}/{} stays: {}", pod.namespace, pod.name, failed.cause));
+        if let Some(failed) = failure(round, pod, deployment.start_time, is_replaced) {
+            result = Err(format!(
+                "pod {}/{} could not move ({})",
+                pod.namespace, pod.name, failed.cause
+            ));
             round.machines[candidate.at].memory.failed_starts.insert(pod.uid.clone(), failed);
         } else if is_replaced && budgets.of(pod).iter().all(|it| !it.counts(pod) || it.allowed > 0)
         {
             round.effects.push(Effect::Evict(pod.clone()));
+            // A slow successor must not use up the pod's time to end. Each change costs a write.
+            let drain = round.machines[candidate.at].memory.drain.as_mut();
+            if let Some(drain) = drain.filter(|it| round.now >= it.progress + EVICT_TIME) {
+                drain.progress = round.now;
+            }
         }
     }
     result
 }
 
-fn failure<'a>(round: &Round<'a>, pod: &'a Pod, is_replaced: bool) -> Option<FailedStart> {
+fn failure<'a>(
+    round: &Round<'a>,
+    pod: &'a Pod,
+    start_time: SignedDuration,
+    is_replaced: bool,
+) -> Option<FailedStart> {
     let replicas = round.workloads.of(pod);
     let has_successor = replicas.ready > 0 || replicas.youngest_unready.is_some();
     let (limit, cause) = match (has_successor, is_replaced) {
-        (false, _) => (CREATE_TIME, "the ReplicaSet could not create a second pod"),
-        (true, false) => (START_TIME, "a second pod did not become ready"),
-        (true, true) => (END_TIME, "its eviction was refused"),
+        (false, _) => (CREATE_TIME, "the ReplicaSet could not create a second pod".to_owned()),
+        _ if !replicas.has_scheduled => (SCHEDULE_TIME, "a second pod found no node".to_owned()),
+        (true, false) => {
+            let time = duration::format_go(start_time.unsigned_abs());
+            (start_time, format!("a second pod was not available after {time}"))
+        }
+        (true, true) => (start_time + EVICT_TIME, "its eviction was refused".to_owned()),
     };
     (round.now.duration_since(pod.released_at?) >= limit)
-        .then(|| FailedStart::new(round.now, cause.to_owned(), has_successor))
+        .then(|| FailedStart::new(round.now, cause, has_successor))
 }
 
 /// Returns the released pods of all nodes that no autoscaler drains after this round.

@@ -20,7 +20,7 @@ use crate::{
 const MAX_PRICE_PERCENT: u64 = 90;
 
 /// The number of nodes for which one round looks for a replacement.
-const MAX_TRIED: usize = 10;
+pub(super) const MAX_TRIED: usize = 10;
 
 /// `stuck` has the candidates that the simulation could not remove.
 pub(super) fn replace(
@@ -96,7 +96,7 @@ fn follow(round: &mut Round<'_>, owner: usize, is_coming: bool) {
 
 /// Finds the cheapest group of which one node takes the pods that fit nowhere else. Returns it with
 /// the saving, and removes the candidate in the simulation.
-fn cheaper(
+pub(super) fn cheaper(
     round: &mut Round<'_>,
     owner: usize,
     simulation: &mut Simulation,

@@ -9,8 +9,8 @@ use kogge_model::Resources;
 use kogge_scheduling::{ClassId, Snapshot};
 
 use super::{
-    holds::{Candidate, Kept, at_minimum},
-    lone,
+    holds::{Candidate, at_minimum},
+    lone::{self, Kept},
 };
 use crate::{
     plan::Move,

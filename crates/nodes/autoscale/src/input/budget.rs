@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{Phase, Pod, Selector, object};
+use kogge_model::{IntOrPercent, Phase, Pod, Selector, object};
 use serde_json::Value;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub(crate) struct Budget {
     selector: Option<Selector>,
     /// The number of ready pods that may be evicted now.
     pub allowed: i64,
+    /// One further ready pod would allow an eviction. Never true for a budget that asks for all pods.
+    pub allows_after_successor: bool,
     /// Pods that are not ready may be evicted, whatever `allowed` is.
     allows_unready: bool,
 }
@@ -23,14 +25,17 @@ impl Budget {
         let is_current = number("/metadata/generation") <= number("/status/observedGeneration");
         let desired = number("/status/desiredHealthy");
         let selector = Some(&budget["spec"]["selector"]).filter(|it| it.is_object());
+        let is_met = desired > 0 && desired <= number("/status/currentHealthy");
+        let least = IntOrPercent::from_value(&budget["spec"]["minAvailable"]);
+        let spares_pods = matches!(least, Ok(IntOrPercent::Int(_) | IntOrPercent::Percent(..100)));
         Self {
             namespace: object::namespace(budget).to_owned(),
             name: object::name(budget).to_owned(),
             // A selector that cannot be read selects all pods.
             selector: selector.map(|it| Selector::from_value(it).unwrap_or_default()),
             allowed: if is_current { number("/status/disruptionsAllowed") } else { 0 },
-            allows_unready: budget["spec"]["unhealthyPodEvictionPolicy"] == "AlwaysAllow"
-                || (desired > 0 && desired <= number("/status/currentHealthy")),
+            allows_after_successor: is_current && is_met && spares_pods,
+            allows_unready: budget["spec"]["unhealthyPodEvictionPolicy"] == "AlwaysAllow" || is_met,
         }
     }
 

@@ -18,7 +18,7 @@ pub(crate) use self::{
     budget::{Budget, Budgets},
     group::{Broken, Group},
     spec::PROVISION_TIME,
-    workload::{Deployment, Workloads},
+    workload::{Deployment, MAX_START_TIME, Workloads},
 };
 use crate::{memory::Memory, others::Others};
 

@@ -1,11 +1,11 @@
 //! A drain takes no workload's last ready pod.
 
-use kogge_autoscale::{Memory, Spec};
+use kogge_autoscale::{Effect, Memory, Spec};
 use serde_json::{Value, json};
 
 use crate::{
     down::{SAFE_TO_EVICT, with_guest},
-    objects::{HOST, ZONE, affinity, annotated, disk, group, plain, pod, uses, with},
+    objects::{HOST, ZONE, affinity, annotated, disk, group, in_zone, plain, pod, uses, with},
     world::World,
 };
 
@@ -97,7 +97,7 @@ fn check_kept(guest: &Value, prepare: impl Fn(&mut World), cause: &str) {
     assert_eq!(world.log, []);
     let why = world.why("g-2");
     assert!(why.starts_with("stays: pod shop/web-2 is the only ready pod of "), "{why}");
-    assert!(why.ends_with(cause), "{why}");
+    assert!(why.contains(&format!("{cause}; to accept an outage, ")), "{why}");
     assert_eq!(
         json!(world.outcome().kept_for_lone_pods),
         json!({"nodes": 1, "hourlyPrice": "0.20"})
@@ -159,10 +159,11 @@ fn successor_that_is_never_ready_is_removed_and_not_tried_again_for_hours() {
         let mut world = with_released_pod(&guest);
         let waits = "goes when the moved pods are ready: pod shop/web-2 waits for its successor";
         assert_eq!(world.why("g-2"), waits);
-        world.run(4);
+        world.run(11);
         assert_eq!((pods(&world), world.nodes["g-2"].unschedulable), (vec!["web-2"], false));
+        assert!(world.outcome().kept_for_lone_pods.is_some(), "{}", world.why("g-2"));
         world.run(5 * 60);
-        assert!(world.why("g-2").ends_with("a second pod did not become ready"));
+        assert!(world.why("g-2").contains("a second pod was not available after 10m"));
         assert_eq!((result(&world), world.released()), (("g=2".into(), 1, 0), 0));
         world.crashing.clear();
         world.run(80);
@@ -186,7 +187,9 @@ fn successor_that_admission_refuses_counts_as_an_obstacle() {
         let mut world = with_guest(&json!({}), &guest);
         world.refused = vec!["web".to_owned()];
         world.run(12);
-        assert!(world.why("g-2").ends_with("the ReplicaSet could not create a second pod"));
+        let why = world.why("g-2");
+        assert!(why.contains("the ReplicaSet could not create a second pod"), "{why}");
+        assert_eq!(why.matches("stays").count(), 1, "{why}");
         world.refused.clear();
         world.run(60);
         assert_eq!((world.sizes().as_str(), world.releases()), (sizes, 1));
@@ -198,7 +201,7 @@ fn refused_eviction_of_a_released_pod_leaves_one_pod() {
     let mut world = with_guest(&json!({}), &web());
     world.unevictable.push("web".to_owned());
     world.run(60);
-    assert!(world.why("g-2").ends_with("its eviction was refused"), "{}", world.why("g-2"));
+    assert!(world.why("g-2").contains("its eviction was refused"), "{}", world.why("g-2"));
     assert_eq!((pods(&world), world.releases()), (vec!["web-2"], 1));
 }
 
@@ -210,10 +213,14 @@ fn refused_release_ends_the_drain_and_names_the_error() {
     }
     // The agent stores its memory, and the release fails.
     world.tick(1);
-    world.memory.refuse_release(&world.pods[1], world.now, "forbidden");
+    world.memory.refuse_release(&world.pods[1], world.now, "forbidden", true);
     world.run(60);
-    assert!(world.why("g-2").ends_with("kogge could not start a second pod (forbidden)"));
+    assert!(world.why("g-2").contains("kogge could not start a second pod (forbidden)"));
     assert_eq!((world.log.len(), world.nodes["g-2"].unschedulable), (2, false));
+    assert_eq!(world.memory.forbidden_namespaces(), ["shop".to_owned()].into());
+    world.memory.allow_releases("shop");
+    world.run(14);
+    assert_eq!(result(&world), ("g=1".into(), 1, 0));
 }
 
 #[test]
@@ -243,7 +250,7 @@ fn released_pod_returns_at_once_if_its_drain_or_its_deployment_changes() {
         |it| {
             _ = it
                 .deployments
-                .insert("web".into(), json!({"spec": {"strategy": {"type": "Recreate"}}}))
+                .insert("web".into(), json!({"spec": {"strategy": {"type": "Recreate"}}}));
         },
     ];
     for (number, change) in changes.into_iter().enumerate() {
@@ -260,9 +267,104 @@ fn released_pod_returns_at_once_if_its_drain_or_its_deployment_changes() {
 #[test]
 fn lost_memory_does_not_prolong_a_release() {
     let mut world = with_released_pod(&web());
-    for _ in 0..4 {
+    for _ in 0..10 {
         world.memory = Memory::default();
         world.run(1);
     }
     assert_eq!(pods(&world), ["web-2"]);
+}
+
+#[test]
+fn successor_has_the_time_that_its_deployment_allows() {
+    for spec in [json!({"minReadySeconds": 300}), json!({"progressDeadlineSeconds": 900})] {
+        let mut world = with_released_pod(&web());
+        world.deployments.insert("web".into(), json!({"spec": spec}));
+        world.run(13);
+        world.crashing.clear();
+        world.run(2);
+        assert_eq!(result(&world), ("g=1".into(), 1, 0), "{spec}");
+    }
+}
+
+#[test]
+fn two_autoscalers_do_not_evict_the_last_two_pods_also_if_the_cache_lags() {
+    let groups = [group("a", 4, "0.2", 2), in_zone(group("b", 4, "0.2", 2), "b")];
+    let mut world = World::new(&json!({"nodeSelector": {ZONE: "a"}}), &groups);
+    let other = Spec::read(&json!({"nodeSelector": {ZONE: "b"}})).unwrap();
+    world.autoscalers.insert("other".to_owned(), other);
+    for pool in ["a", "b"] {
+        world.run_on(&format!("{pool}-1"), &plain("base", 2500));
+        world.run_on(&format!("{pool}-2"), &web());
+    }
+    let cached = world.pods.clone();
+    while world.evictions() == 0 {
+        world.tick(usize::MAX);
+    }
+    assert_eq!(world.evictions(), 1);
+    // The first pod's drain ends, and the watch has not reported its eviction yet.
+    let mut observed = world.observe();
+    observed.pods = cached;
+    observed.autoscalers.get_mut("all").unwrap().evictions_wait = Some("frozen".to_owned());
+    let effects = kogge_autoscale::decide(&observed).effects;
+    assert!(!effects.iter().any(|(_, it)| matches!(it, Effect::Evict(_))), "{effects:?}");
+    world.run(3);
+    assert_eq!(result(&world), ("a=1 b=1".into(), 0, 0));
+}
+
+#[test]
+fn pods_that_share_a_disk_stay_or_leave_together() {
+    let sharing = pod("web", 100, &uses("data"));
+    let consenting = annotated(sharing.clone(), SAFE_TO_EVICT, "true");
+    for (guest, budget, evictions) in [
+        (&sharing, None, 0),
+        (&sharing, Some(1), 0),
+        (&sharing, Some(2), 2),
+        (&consenting, None, 2),
+    ] {
+        let mut world = with_guest(&json!({}), guest);
+        world.run_on("g-2", guest);
+        world.add(&disk("data", ZONE, "a"));
+        world.budgets.extend(budget.map(|it| ("web".to_owned(), it)));
+        // A replacement cannot attach the disk while its sibling has it.
+        world.crashing = vec!["web".to_owned()];
+        world.run(12);
+        let why = world.why("g-2");
+        assert_eq!(world.evictions(), evictions, "{budget:?}: {why}");
+        assert_eq!(why.contains("share the volume data"), evictions == 0, "{why}");
+        assert_eq!(world.outcome().kept_for_lone_pods.is_some(), evictions == 0);
+    }
+}
+
+#[test]
+fn successor_starts_first_if_that_satisfies_the_budget() {
+    let recreate = json!({"spec": {"strategy": {"type": "Recreate"}}});
+    let picky = pod("web", 100, &affinity("podAntiAffinity", ZONE, "web", &json!({})));
+    for (least, guest, deployment, sizes, releases) in [
+        (json!(1), web(), json!({}), "g=1", 1),
+        (json!("50%"), web(), json!({}), "g=1", 1),
+        (json!("100%"), web(), json!({}), "g=2", 0),
+        (json!(1), annotated(web(), SAFE_TO_EVICT, "true"), recreate, "g=2", 0),
+        (json!(1), annotated(picky, SAFE_TO_EVICT, "true"), json!({}), "g=2", 0),
+    ] {
+        let mut world = with_guest(&json!({}), &guest);
+        world.min_available.insert("web".to_owned(), least.clone());
+        world.deployments.insert("web".into(), deployment);
+        world.run(14);
+        assert_eq!(result(&world), (sizes.into(), releases, 0), "{least}: {}", world.why("g-2"));
+        assert_eq!(world.log.is_empty(), releases == 0, "{least}: {:?}", world.log);
+    }
+}
+
+#[test]
+fn node_that_would_be_replaced_without_its_lone_pod_counts_as_kept() {
+    for (replaces, cause) in [(true, "only ready pod of StatefulSet"), (false, "no other node")] {
+        let groups = [group("large", 16, "0.8", 1), group("small", 2, "0.1", 0)];
+        let spec = json!({"replaceUnderusedNodes": replaces, "minAvailable": 0});
+        let mut world = World::new(&spec, &groups);
+        world.run_on("large-1", &of_kind(web(), "StatefulSet"));
+        world.run(15);
+        assert!(world.why("large-1").contains(cause), "{}", world.why("large-1"));
+        assert_eq!(world.outcome().kept_for_lone_pods.is_some(), replaces);
+        assert_eq!(world.log, []);
+    }
 }

@@ -163,17 +163,24 @@ impl World {
     /// Returns the number of evictions that the budget of an app allows.
     fn allowed(&self, app: &str) -> usize {
         let replicas = self.workloads.iter().find(|it| it.0.name == app).map_or(0, |it| it.1);
-        let missing = replicas.saturating_sub(self.replicas(app).filter(|it| it.ready).count());
+        let ready = self.replicas(app).filter(|it| it.ready).count();
+        if self.min_available.contains_key(app) {
+            return ready.saturating_sub(1);
+        }
+        let missing = replicas.saturating_sub(ready);
         self.budgets.get(app).map_or(usize::MAX, |most| most.saturating_sub(missing))
     }
 
     pub(super) fn budget_objects(&self) -> impl Iterator<Item = Value> {
-        self.budgets.keys().map(|app| {
+        self.budgets.keys().chain(self.min_available.keys()).map(|app| {
             let namespace =
                 self.workloads.iter().find(|it| it.0.name == *app).map(|it| &it.0.namespace);
+            let least = self.min_available.get(app);
+            let ready = self.replicas(app).filter(|it| it.ready).count();
             json!({"kind": "PodDisruptionBudget", "metadata": {"name": app, "namespace": namespace},
-                "spec": {"selector": {"matchLabels": {"app": app}}},
-                "status": {"disruptionsAllowed": self.allowed(app)}})
+                "spec": {"selector": {"matchLabels": {"app": app}}, "minAvailable": least},
+                "status": {"disruptionsAllowed": self.allowed(app),
+                    "currentHealthy": ready, "desiredHealthy": least.map(|_| 1)}})
         })
     }
 

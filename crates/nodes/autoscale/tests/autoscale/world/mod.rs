@@ -41,6 +41,8 @@ pub struct World {
     pub pods: Vec<Arc<Pod>>,
     /// The largest number of ready pods that may be missing, by app.
     pub budgets: BTreeMap<String, usize>,
+    /// The `minAvailable` of budgets that ask for one pod, by app.
+    pub min_available: BTreeMap<String, Value>,
     /// The apps whose evictions a webhook refuses.
     pub unevictable: Vec<String>,
     /// The apps whose new pods do not become ready.
@@ -75,6 +77,7 @@ impl World {
             nodes: BTreeMap::new(),
             pods: Vec::new(),
             budgets: BTreeMap::new(),
+            min_available: BTreeMap::new(),
             unevictable: Vec::new(),
             crashing: Vec::new(),
             refused: Vec::new(),

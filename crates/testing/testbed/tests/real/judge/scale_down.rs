@@ -141,6 +141,10 @@ fn cancel(fleet: &Fleet) -> Result<()> {
     set_start(fleet, "no")?;
     fleet.on("eu-1", OPEN_WORKER)?;
     expect_pods(fleet, "node-2 ReplicaSet\nnode-8 Deployment")?;
+    let ready = "kubectl -n lone get deployment kiosk --no-headers";
+    wait_for("0/1", || fleet.on("eu-1", ready))?;
+    let on_hub = fleet.hub(ready)?;
+    ensure!(on_hub.contains("1/1"), "the hub does not count the released pod: {on_hub}");
     fleet.on("eu-1", &set_autoscaler(r#"{"scaleDownUnneededWorkloads": false}"#))?;
     expect_pods(fleet, "node-8 ReplicaSet")
 }

@@ -2,8 +2,8 @@
 //! [`kogge_gossip::Node`].
 //!
 //! Reading order: `identity` and `authority` (keys and certificates), `tls`, `link`, `peer` and
-//! `links` (gossip frames), `side_stream` and `relay` (everything else), `disk`, `gossip` (the
-//! loop), `reachability` (a member's own addresses), `hub_connector` (streams to the hub),
+//! `links` (gossip frames), `side_stream`, `spare` and `relay` (everything else), `disk`, `gossip`
+//! (the loop), `reachability` (a member's own addresses), `hub_connector` (streams to the hub),
 //! `report`.
 //!
 //! Invariants: The node gets each frame with the name on its sender's certificate. An incarnation
@@ -29,6 +29,7 @@ mod relay;
 mod report;
 mod side_server;
 mod side_stream;
+mod spare;
 mod tcp;
 mod tls;
 

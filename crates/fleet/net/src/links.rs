@@ -1,9 +1,9 @@
 //! All links of one member. A link is dialled when there is something to send, or accepted from a
 //! peer. Each peer has one task.
 
+mod offer;
 mod open;
 mod socket;
-mod spare;
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +26,6 @@ use tokio::{
 };
 
 use self::open::{flat, quic_endpoint, quic_server};
-pub(crate) use self::spare::Spare;
 use crate::{
     certificate::PeerIdentity,
     identity::Identity,

@@ -8,8 +8,8 @@ use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
     link::{Delivery, Link},
-    links::Spare,
     side_stream::SideStream,
+    spare::Spare,
 };
 
 /// The most links to one peer. There may be several, since both ends dial.

@@ -3,7 +3,7 @@
 //! The first four bytes of a stream name its request. A member asks for another member's view of
 //! the fleet, for a dial-back (see `reachability`), or for a connection to the hub or to a cluster
 //! (see `relay`). A QUIC link carries many side streams. Without QUIC, each one is a TCP connection
-//! of its own, which `links/spare` provides for a member that only dials. `side_server` answers the requests.
+//! of its own, which `spare` provides for a member that only dials. `side_server` answers the requests.
 
 use std::{io, net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 

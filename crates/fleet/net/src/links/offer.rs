@@ -1,69 +1,30 @@
-//! Spare connections, over which a hub sends requests to a member that it cannot dial, if there is no QUIC.
-//!
-//! A TCP link carries frames only. So a member that has no other link to a hub keeps one further connection
-//! open, and serves the hub's next side stream on it. It opens another as soon as the hub takes that one.
+//! A member's side of the [spare connections](crate::spare) to a hub.
 
-use std::{io, sync::Mutex, time::Duration};
+use std::{io, time::Duration};
 
 use kogge_gossip::Name;
-use kogge_model::{backoff::Backoff, locks};
+use kogge_model::backoff::Backoff;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    sync::Notify,
     time::{sleep, timeout},
 };
 
 use super::{HANDSHAKE_TIMEOUT, Links, open::flat};
-use crate::{side_server::Requester, side_stream::SideStream};
+use crate::{
+    side_server::Requester,
+    side_stream::SideStream,
+    spare::{PING, TAKEN},
+};
 
-/// The member sends this byte while it waits, since load balancers end idle connections after a minute.
-const PING: u8 = 0;
+/// Load balancers end idle connections after a minute.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The hub reads the pings only when it takes the connection, so the member replaces it after this many.
 const MOST_PINGS: usize = 30;
 
-/// The hub sends this byte to take the connection, and the member repeats it.
-const TAKEN: u8 = 1;
-
 /// The pauses after failures. A hub of 0.4 refuses every spare connection.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_mins(1);
-
-/// The newest spare connection of one member, on the hub.
-#[derive(Default)]
-pub(crate) struct Spare {
-    stream: Mutex<Option<SideStream>>,
-    offered: Notify,
-}
-
-impl Spare {
-    pub fn replace(&self, stream: SideStream) {
-        *locks::lock(&self.stream) = Some(stream);
-        self.offered.notify_one();
-    }
-
-    /// Waits for a connection that works. The caller sets the time limit.
-    pub async fn take(&self) -> SideStream {
-        loop {
-            let waiting = locks::lock(&self.stream).take();
-            let Some(mut stream) = waiting else {
-                self.offered.notified().await;
-                continue;
-            };
-            if claim(&mut stream).await.is_ok() {
-                return stream;
-            }
-        }
-    }
-}
-
-async fn claim(stream: &mut SideStream) -> io::Result<()> {
-    stream.write_u8(TAKEN).await?;
-    stream.flush().await?;
-    while stream.read_u8().await? == PING {}
-    Ok(())
-}
 
 impl Links {
     /// Keeps a spare connection to a hub open. Never returns.

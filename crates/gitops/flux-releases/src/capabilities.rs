@@ -64,13 +64,12 @@ pub(super) fn withholds(subject: &Subject) -> Withholds {
     })
 }
 
-/// Whether an upgrade on a changed copy of the hub may hide APIs that the chart has seen on the hub itself.
-pub fn loses_apis(hubs: [&Context; 2], release: &HelmRelease, objects: &[Value]) -> bool {
+/// Whether an upgrade on a changed copy of the hub may show the chart other APIs than it has seen.
+pub fn changes_apis(hubs: [&Context; 2], release: &HelmRelease, objects: &[Value]) -> bool {
     let target = Target::wanted(release);
     let [before, after] =
         hubs.map(|hub| withheld(hub, &clusters_for(hub, &target, objects), &[], Timestamp::MAX));
-    find_condition(&release.status.conditions, CAPABILITIES_KEPT).is_some()
-        || !after.0.is_subset(&before.0)
+    find_condition(&release.status.conditions, CAPABILITIES_KEPT).is_some() || after != before
 }
 
 /// The condition of a settled release whose chart has seen an API that it will not see again.

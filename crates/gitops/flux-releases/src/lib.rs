@@ -72,7 +72,7 @@ use self::{
 };
 
 pub use self::{
-    capabilities::loses_apis,
+    capabilities::changes_apis,
     chart::{helm_chart, source_of},
     staged_hooks::HookRun,
 };

@@ -71,9 +71,9 @@ spec:
     ));
 }
 
-/// Only the release `moved` has the value that the chart needs on OpenShift.
+/// Only the first two versions of the release `moved` have the value that the chart needs on OpenShift.
 fn database(name: &str, tag: u32) -> String {
-    let claim = if name == "moved" { "claim: uploads" } else { "" };
+    let claim = if name == "moved" && tag <= 2 { "claim: uploads" } else { "" };
     let spec = format!(
         "targetNamespace: {name}, values: {{tag: {tag}, {claim}}}, install: {{disableWait: true}}, \
          upgrade: {{disableWait: true}}"
@@ -139,7 +139,7 @@ fn chart_sees_only_the_kinds_of_its_own_clusters() {
     let file = charts.dir.path().join("moved.yaml");
     fs::write(&file, database("moved", 2)).unwrap();
     let plan = hub.kogge(["plan", "-f", file.to_str().unwrap()]).out;
-    assert!(plan.contains("its chart will no longer see APIs"), "{plan}");
+    assert!(plan.contains("its chart will see other APIs"), "{plan}");
 
     release_database(hub, "moved", 2);
     assert_eq!(hub.get("pvc uploads -n moved -o jsonpath={.metadata.deletionTimestamp}"), "");
@@ -148,6 +148,12 @@ fn chart_sees_only_the_kinds_of_its_own_clusters() {
     hub.wait_for("get helmrelease moved -n kogge-system -o yaml", "has no finding", |it| {
         !it.contains("CapabilitiesKept")
     });
+
+    // Now no render shows whether the chart still has the claim.
+    for tag in [3, 4] {
+        release_database(hub, "moved", tag);
+        assert_eq!(hub.get("pvc uploads -n moved -o jsonpath={.metadata.deletionTimestamp}"), "");
+    }
 }
 
 /// The front server sends no certificate of its own, so its requests arrive as anonymous ones.

@@ -51,7 +51,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    release_warnings::{hidden_values, lost_apis, reinstall},
+    release_warnings::{hidden_values, other_apis, reinstall},
     releases::{Rendered, Renderer},
     side::{Expanded, Owner, Side},
 };
@@ -215,7 +215,7 @@ impl Preview {
                     self.add_hooks_for_fleet(sides, &origin, &last, &rendered);
                     let [old, new] = &rendered.objects;
                     let [running, _] = versions;
-                    self.obstacles.extend(lost_apis(running, sides, new).map(|it| (origin, it)));
+                    self.obstacles.extend(other_apis(running, sides, new).map(|it| (origin, it)));
                     self.releases.extend((old != new).then_some((last, rendered.objects)));
                 }
                 Err(obstacle) => self.obstacles.push((origin, obstacle)),

@@ -2,7 +2,7 @@
 
 use kogge_api::flux::{HelmRelease, InstanceStage};
 use kogge_flux_kustomizations::Obstacle;
-use kogge_flux_releases::loses_apis;
+use kogge_flux_releases::changes_apis;
 use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -27,17 +27,17 @@ pub(super) fn hidden_values(
     )))
 }
 
-/// The warning for the upgrade of a release for the fleet whose chart loses APIs. The renders have none of them.
-pub(super) fn lost_apis(
+/// The warning for the upgrade of a release for the fleet whose chart gets other APIs. The renders have none of them.
+pub(super) fn other_apis(
     running: Option<&Value>,
     sides: &[Side; 2],
     planned: &Objects,
 ) -> Option<Obstacle> {
     let release = HelmRelease::deserialize(running.filter(|_| !planned.is_empty())?).ok()?;
     let objects: Vec<Value> = planned.values().cloned().collect();
-    let why = "not fully planned: its chart will no longer see APIs that one of its clusters lacks, so objects \
+    let why = "not fully planned: its chart will see other APIs, since it sees only those of all its clusters, so objects \
                that depend on them may change, or be deleted unless they have data";
-    loses_apis(sides.each_ref().map(|it| &*it.hub), &release, &objects)
+    changes_apis(sides.each_ref().map(|it| &*it.hub), &release, &objects)
         .then(|| Obstacle::Waits(why.to_owned()))
 }
 

@@ -3,8 +3,13 @@
 //! Only the objects of a render show which clusters those are. So Helm first renders with all APIs of the hub,
 //! and starts again if the chart must not see some of them. It writes nothing before its render is answered.
 
-use kogge_model::{ObjectKey, text};
-use kogge_sync::data::is_data;
+use std::collections::BTreeSet;
+
+use kogge_model::{ObjectKey, object::annotation, text};
+use kogge_sync::{
+    data::{is_data, marked},
+    marks::HELM_POLICY,
+};
 use serde_json::Value;
 
 use super::{
@@ -30,25 +35,42 @@ struct Hidden {
 pub(super) async fn render(program: &Program, job: &Job) -> Result<Waiting, String> {
     let running = job.running.as_ref().map(Stored::objects).unwrap_or_default();
     let first = attempt(program, job, &Hidden::default()).await;
-    let objects = match &first {
-        Ok((_, Some(render))) => render.objects.clone(),
-        Ok((_, None)) => return first,
-        // The chart may have failed on its path for another platform.
-        Err(_) => {
-            let Some(guess) = hidden(job, &running, &running).await? else { return first };
-            let Ok((_, Some(render))) = attempt(program, job, &guess).await else { return first };
-            render.objects
+    let with_all = first.as_ref().ok().and_then(|(_, it)| Some(it.as_ref()?.objects.clone()));
+    let found = match (&first, &with_all) {
+        (_, Some(objects)) => hidden(job, objects, &running).await?,
+        (Err(_), _) => hidden_after_failure(program, job, &running).await?,
+        (Ok(_), None) => None,
+    };
+    let (helm, mut render) = match &found {
+        None => first?,
+        Some(hidden) => {
+            drop(first);
+            let second = attempt(program, job, hidden).await;
+            let (helm, render) = second.map_err(|why| with_cause(why, &hidden.named))?;
+            helm.reveal_apis();
+            (helm, render)
         }
     };
-    let Some(hidden) = hidden(job, &objects, &running).await? else { return first };
-    drop(first);
-    let second = attempt(program, job, &hidden).await;
-    let (helm, mut render) = second.map_err(|why| with_cause(why, &hidden.named))?;
-    if let Some(render) = &mut render {
-        render.objects.extend(lost_data(objects, &render.objects, &running));
+    if let Some(Render { objects, .. }) = &mut render {
+        let digest = found.map(|it| it.named.digest());
+        let earlier = job.running.as_ref().and_then(|it| it.withheld.as_ref());
+        let is_in_doubt =
+            with_all.is_none() || earlier.is_some_and(|it| Some(it) != digest.as_ref());
+        objects.extend(kept_data(running, objects, &with_all.unwrap_or_default(), is_in_doubt));
     }
-    helm.reveal_apis();
     Ok((helm, render))
+}
+
+/// The chart may have failed on its path for another platform. A render for the clusters of the running revision,
+/// or else for all, then shows its objects.
+async fn hidden_after_failure(
+    program: &Program,
+    job: &Job,
+    running: &[Value],
+) -> Result<Option<Hidden>, String> {
+    let Some(guess) = hidden(job, running, running).await? else { return Ok(None) };
+    let Ok((_, Some(render))) = attempt(program, job, &guess).await else { return Ok(None) };
+    hidden(job, &render.objects, running).await
 }
 
 async fn attempt(program: &Program, job: &Job, hidden: &Hidden) -> Result<Waiting, String> {
@@ -69,16 +91,32 @@ async fn hidden(job: &Job, objects: &[Value], running: &[Value]) -> Result<Optio
     tokio::task::spawn_blocking(search).await.map_err(|it| failed(it.into()))?
 }
 
-/// The data of the running revision that only a withheld API has taken out of the render. It stays in the release,
-/// since nobody has removed it: a cluster has joined, or a policy has changed.
-fn lost_data(mut with_all: Vec<Value>, rendered: &[Value], running: &[Value]) -> Vec<Value> {
-    let has =
-        |objects: &[Value], key: &ObjectKey| objects.iter().any(|it| ObjectKey::of(it) == *key);
-    with_all.retain(|object| {
-        let key = ObjectKey::of(object);
-        is_data(object) && has(running, &key) && !has(rendered, &key)
-    });
-    with_all
+/// The data of the running revision that the render lacks although nobody has removed it: a cluster has joined or
+/// left, or a policy has changed.
+///
+/// An object that the render `with_all` APIs still has stays in the release. If the cause `is_in_doubt`, because that
+/// render has failed or the chart sees other APIs than before, the object stays once more with Helm's mark to keep it.
+/// The next upgrade then leaves it behind.
+fn kept_data(
+    running: Vec<Value>,
+    rendered: &[Value],
+    with_all: &[Value],
+    is_in_doubt: bool,
+) -> Vec<Value> {
+    let rendered: BTreeSet<ObjectKey> = rendered.iter().map(ObjectKey::of).collect();
+    let keep = |mut object: Value| {
+        let key = ObjectKey::of(&object);
+        if rendered.contains(&key) || !is_data(&marked(&object, || None)) {
+            return None;
+        }
+        if let Some(newest) = with_all.iter().find(|it| ObjectKey::of(it) == key) {
+            return Some(newest.clone());
+        }
+        let needs_mark = is_in_doubt && annotation(&object, HELM_POLICY) != Some("keep");
+        object["metadata"]["annotations"][HELM_POLICY] = "keep".into();
+        needs_mark.then_some(object)
+    };
+    running.into_iter().filter_map(keep).collect()
 }
 
 fn with_cause(error: String, Withheld(named): &Withheld) -> String {
@@ -90,4 +128,28 @@ fn with_cause(error: String, Withheld(named): &Withheld) -> String {
          apply its CRD to the hub",
         text::list(named, MOST_NAMED)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn data_stays_unless_a_person_is_known_to_have_removed_it() {
+        let object =
+            |version, kind| json!({"apiVersion": version, "kind": kind, "metadata": {"name": "a"}});
+        let claim = object("v1", "PersistentVolumeClaim");
+        let all =
+            [claim.clone(), object("v1", "ConfigMap"), object("route.openshift.io/v1", "Route")];
+        assert_eq!(kept_data(all.to_vec(), &[], &all, false), [claim]);
+        assert!(kept_data(all.to_vec(), &all, &all, true).is_empty());
+        assert!(kept_data(all.to_vec(), &[], &[], false).is_empty(), "the chart has removed it");
+
+        let in_doubt = kept_data(all.to_vec(), &[], &[], true);
+        let [kept] = &in_doubt[..] else { panic!("{in_doubt:?}") };
+        assert_eq!(annotation(kept, HELM_POLICY), Some("keep"));
+        assert!(kept_data(in_doubt, &[], &[], true).is_empty(), "the mark protects it now");
+    }
 }

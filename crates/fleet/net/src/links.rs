@@ -22,7 +22,7 @@ use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
     task::JoinSet,
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 use self::open::{flat, quic_endpoint, quic_server};
@@ -35,6 +35,7 @@ use crate::{
     relay::Relay,
     side_server::SideStreamServer,
     side_stream::SideRequest,
+    tcp::STAGGER,
     tls::Tls,
 };
 
@@ -355,7 +356,7 @@ impl Links {
     }
 
     /// Sends a request over the best link. Opens a TCP connection for it if that link carries
-    /// frames only, or if the request failed there. A member that accepts none may have a spare one.
+    /// frames only, or if the request failed there. A spare connection of the member comes first.
     fn exchange<T: Send + 'static>(
         self,
         name: Name,
@@ -370,9 +371,17 @@ impl Links {
             {
                 return Ok(response);
             }
-            let stream = match (self.side_stream_by_tcp(&name).await, spare) {
-                (Err(_), Some(spare)) => spare.take().await,
-                (dialled, _) => dialled?,
+            let Some(spare) = spare else {
+                return exchange(self.side_stream_by_tcp(&name).await?).await;
+            };
+            // The member may have stopped offering spares, and a firewall may drop a dial.
+            let dialled = async {
+                sleep(STAGGER).await;
+                self.side_stream_by_tcp(&name).await
+            };
+            let stream = tokio::select! {
+                stream = spare.take() => stream,
+                Ok(stream) = dialled => stream,
             };
             exchange(stream).await
         };

@@ -105,7 +105,8 @@ fn examine_pods<'a>(
             continue;
         }
         let is_satisfied_later = || {
-            matches!(budgets.of(pod)[..], [one] if one.allows_after_successor)
+            spec.satisfies_budgets
+                && matches!(budgets.of(pod)[..], [one] if one.allows_after_successor)
                 && lone::needs_successor(round, at, pod, budgets)
         };
         let obeys_budget = reads_budgets && !is_satisfied_later();

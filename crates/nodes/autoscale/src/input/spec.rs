@@ -31,6 +31,9 @@ pub struct Spec {
     pub(crate) keeps_local_storage: bool,
     pub(crate) keeps_system_pods: bool,
     pub protects_lone_pods: bool,
+    /// A successor may start for a pod whose budget allows no eviction yet. Version 0.4 never moved such a pod,
+    /// so a user has to ask for that.
+    pub satisfies_budgets: bool,
     pub(crate) startup_taints: Vec<String>,
     /// The cluster's part of the fleet's budget. It allows nothing until the hub has divided that.
     pub(crate) grant: Option<Grant>,
@@ -78,6 +81,7 @@ impl Spec {
             keeps_local_storage: spec.skip_nodes_with_local_storage.unwrap_or(true),
             keeps_system_pods: spec.skip_nodes_with_system_pods.unwrap_or(true),
             protects_lone_pods: spec.protect_lone_pods.unwrap_or(true),
+            satisfies_budgets: spec.protect_lone_pods == Some(true),
             startup_taints: spec.startup_taints,
         })
     }

@@ -346,13 +346,22 @@ fn successor_starts_first_if_that_satisfies_the_budget() {
         (json!(1), annotated(web(), SAFE_TO_EVICT, "true"), recreate, "g=2", 0),
         (json!(1), annotated(picky, SAFE_TO_EVICT, "true"), json!({}), "g=2", 0),
     ] {
-        let mut world = with_guest(&json!({}), &guest);
+        let mut world = with_guest(&json!({"protectLonePods": true}), &guest);
         world.min_available.insert("web".to_owned(), least.clone());
         world.deployments.insert("web".into(), deployment);
         world.run(14);
         assert_eq!(result(&world), (sizes.into(), releases, 0), "{least}: {}", world.why("g-2"));
         assert_eq!(world.log.is_empty(), releases == 0, "{least}: {:?}", world.log);
     }
+}
+
+#[test]
+fn by_default_a_budget_that_allows_no_eviction_pins_its_pod() {
+    let mut world = with_guest(&json!({}), &web());
+    world.min_available.insert("web".to_owned(), json!(1));
+    world.run(14);
+    assert_eq!(world.log, []);
+    assert!(world.why("g-2").contains("allows no eviction"), "{}", world.why("g-2"));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! All links of one member. A link is dialled when there is something to send, or accepted from a
 //! peer. Each peer has one task.
 
+mod exchange;
 mod offer;
 mod open;
 mod socket;
@@ -22,7 +23,7 @@ use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
     task::JoinSet,
-    time::{sleep, timeout},
+    time::timeout,
 };
 
 use self::open::{flat, quic_endpoint, quic_server};
@@ -31,11 +32,10 @@ use crate::{
     identity::Identity,
     link::{Delivery, Link},
     link_event::LinkEvent,
-    peer::{LinkUse, Peer, PeerCommand, Routes},
+    peer::{LinkUse, Peer, PeerCommand},
     relay::Relay,
     side_server::SideStreamServer,
     side_stream::SideRequest,
-    tcp::STAGGER,
     tls::Tls,
 };
 
@@ -353,45 +353,6 @@ impl Links {
                 link.close();
             }
         }
-    }
-
-    /// Sends a request over the best link. Opens a TCP connection for it if that link carries
-    /// frames only, or if the request failed there. A spare connection of the member comes first.
-    fn exchange<T: Send + 'static>(
-        self,
-        name: Name,
-        Routes { best, spare }: Routes,
-        SideRequest { exchange, timeout: limit }: SideRequest<T>,
-        answer: oneshot::Sender<T>,
-    ) {
-        let exchanging = async move {
-            if let Some(best) = best
-                && let Ok(stream) = best.open_side_stream().await
-                && let Ok(response) = exchange(stream).await
-            {
-                return Ok(response);
-            }
-            let Some(spare) = spare else {
-                return exchange(self.side_stream_by_tcp(&name).await?).await;
-            };
-            // The member may have stopped offering spares, and a firewall may drop a dial.
-            let dialled = async {
-                sleep(STAGGER).await;
-                self.side_stream_by_tcp(&name).await
-            };
-            let stream = tokio::select! {
-                stream = spare.take() => stream,
-                Ok(stream) = dialled => stream,
-            };
-            exchange(stream).await
-        };
-        tokio::spawn(async move {
-            match timeout(limit, exchanging).map(flat).await {
-                // The caller may not wait any more.
-                Ok(response) => drop(answer.send(response)),
-                Err(error) => tracing::debug!(%error, "a request to a member failed"),
-            }
-        });
     }
 }
 

@@ -69,7 +69,7 @@ fn command_names_a_silent_cluster_or_reports_only_a_start() {
             ("uncordon member1", Notes("have not returned yet")),
             ("rebalance deploy/web", Notes("To follow it")),
             ("freeze member1", Notes("member1 is not ready")),
-            ("failover approve member1", Fails("member1")),
+            ("failover approve member1", Notes("To follow them")),
             ("backup create tuesday --no-wait", Notes("to see its state")),
             ("restore monday.member1 --dry-run", Fails("member1")),
             ("backup grant --restore", Fails("have not reached member1")),

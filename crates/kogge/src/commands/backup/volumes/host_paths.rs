@@ -6,7 +6,7 @@
 use anyhow::bail;
 use kogge_api::fleet::Cluster;
 use kogge_client::{Apply, Client, Error, Fault, through_hub};
-use kogge_model::{Resource, command};
+use kogge_model::{Resource, command, object::group_of};
 use serde_json::{Value, json};
 
 use super::{
@@ -73,7 +73,7 @@ impl Probe {
 
 pub fn serves(cluster: &Cluster, group: &str) -> bool {
     let mut served = cluster.status.api_enablements.iter();
-    served.any(|it| it.group_version.split('/').next() == Some(group))
+    served.any(|it| group_of(&it.group_version) == group)
 }
 
 /// Pod Security answers with 403, webhooks with 400, and admission policies with 422.

@@ -1,14 +1,13 @@
 //! Builds the archive of each HelmChart, at its interval and when its source changes.
 
-use std::{collections::BTreeMap, fs, io::Write as _};
+use std::{fs, io::Write as _};
 
 use kogge_api::{
     Message, condition,
     flux::{Artifact, HelmChartSpec},
-    kind::GIT_REPOSITORY,
     reason,
 };
-use kogge_charts::{Built, Chart, Repository, Request, Settings, Source};
+use kogge_charts::{Built, Repository, Request, Settings, Source};
 use kogge_client::Error;
 use kogge_cosign::{Proof, Signers};
 use kogge_engine::{
@@ -34,6 +33,7 @@ use serde_json::{Value, json};
 use super::{
     Aged, CHART, Charts, GROUP, REPOSITORY, Stored,
     decide::{NewArtifact, Outcome, current},
+    describe::describe,
     failure::{Failure, NO_ARTIFACT, NO_SOURCE},
     repository::StoredRepository,
 };
@@ -361,41 +361,4 @@ fn signers(chart: &StoredChart, credentials: &Credentials) -> Result<Option<Sign
 fn needs_registry() -> Failure {
     let message = "spec.verify needs a HelmRepository with the type oci";
     Failure::new(condition::UNSUPPORTED, message.to_owned())
-}
-
-fn files_digest(built: &Built) -> Option<String> {
-    let mut chart = Chart::from_archive(built.archive.as_slice()).ok()?;
-    chart.set_version(built.version.split('+').next()?);
-    Some(digest(&chart.to_archive()))
-}
-
-fn describe(built: &Built, spec: &HelmChartSpec, source_revision: &str) -> NewArtifact {
-    let Built { name, version, archive, values_files, .. } = built;
-    let (reason, verb) = if built.is_packaged {
-        ("ChartPackageSucceeded", "packaged")
-    } else {
-        ("ChartPullSucceeded", "pulled")
-    };
-    let mut message = format!("{verb} '{name}' chart with version '{version}'");
-    if !values_files.is_empty() {
-        message.push_str(&format!(" and merged values files [{}]", values_files.join(" ")));
-    }
-    let mut metadata = BTreeMap::new();
-    if spec.source_ref.kind == GIT_REPOSITORY.name {
-        metadata.insert(chart_commit::BUILT_FROM.to_owned(), source_revision.to_owned());
-    }
-    if spec.reconcile_strategy == "Revision" && built.is_packaged {
-        metadata.extend(files_digest(built).map(|it| (chart_commit::FILES.to_owned(), it)));
-    }
-    NewArtifact {
-        metadata,
-        revision: version.clone(),
-        digest: digest(archive),
-        size: archive.len() as u64,
-        reason,
-        message,
-        chart_name: name.clone(),
-        proof: built.proof.clone(),
-        values_files: if spec.ignore_missing_values_files { values_files.clone() } else { vec![] },
-    }
 }

@@ -6,6 +6,7 @@
 
 mod chart;
 mod decide;
+mod describe;
 mod failure;
 mod repository;
 mod storage;

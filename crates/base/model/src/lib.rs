@@ -3,7 +3,7 @@
 //! - Objects of any kind: [`ObjectKey`], [`Resource`], [`object`], [`json`], [`names`], [`well_known`],
 //!   [`yaml`].
 //! - Types that all planners share: quantities, selectors, taints, compact pods and nodes.
-//! - Small tools: [`duration`], [`glob`], [`backoff`], [`text`], [`shell`], [`terminal`].
+//! - Small tools: [`duration`], [`glob`], [`backoff`], [`budget`], [`text`], [`shell`], [`terminal`].
 //!
 //! ```
 //! # use serde_json::json;
@@ -17,6 +17,7 @@
 
 mod affinity;
 pub mod backoff;
+pub mod budget;
 mod certificate;
 pub mod duration;
 mod error;

@@ -30,6 +30,21 @@ pub fn share_of(user: &str) -> &str {
 /// The hub's ClusterRole for tenants. No policy selects a role with this prefix.
 pub const TENANT_ROLE: &str = "system:kogge:tenant";
 
+/// The verb for on-call duty: the part of `patch` that cordons, freezes, approves and undoes.
+pub const OPERATE: &str = "operate";
+
+/// The hub's route for the names of the namespaces in which the caller has a RoleBinding.
+pub const OWN_NAMESPACES_PATH: &str = "/kogge/v1/namespaces";
+
+/// Whether an object is a binding to one of the hub's own roles. No cluster has those, so such a
+/// binding needs no policy.
+pub fn binds_role_of_hub(object: &Value) -> bool {
+    let role = &object["roleRef"];
+    crate::object::group(object) == crate::well_known::RBAC_GROUP
+        && role["kind"] == "ClusterRole"
+        && role["name"].as_str().is_some_and(|it| it.starts_with("system:kogge:"))
+}
+
 /// A `PolicyRule`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rule {

@@ -1,7 +1,8 @@
-//! The taints with which a user cordons and drains a cluster.
+//! The taints with which a user cordons and drains a cluster, and the patch for a freeze.
 
-use kogge_api::fleet::Taint;
-use kogge_model::well_known::{CORDON_TAINT, FORCED_DRAIN};
+use kogge_api::fleet::{Cluster, Freeze, Taint};
+use kogge_model::well_known::{CORDON_TAINT, FORCED_DRAIN, OPEN_UNTIL};
+use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
@@ -39,4 +40,18 @@ impl Step {
     pub fn is_draining(taints: &[Taint]) -> bool {
         taints.iter().any(|it| it.key == CORDON_TAINT && it.effect == "NoExecute")
     }
+}
+
+/// Begins a freeze at once. It replaces an earlier such freeze, and ends an opening.
+pub fn begin_freeze(cluster: &mut Cluster, period: &Freeze) {
+    cluster.metadata.annotations.remove(OPEN_UNTIL);
+    cluster.spec.changes.freezes.retain(|it| !it.from.is_empty());
+    cluster.spec.changes.freezes.insert(0, period.clone());
+}
+
+/// The merge patch that stores the freezes and the opening of a cluster.
+pub fn freeze_patch(Cluster { metadata, spec, .. }: &Cluster) -> Value {
+    let changes = (!spec.changes.is_empty()).then(|| json!({"freezes": spec.changes.freezes}));
+    let annotations = json!({OPEN_UNTIL: metadata.annotations.get(OPEN_UNTIL)});
+    json!({"metadata": {"annotations": annotations}, "spec": {"changes": changes}})
 }

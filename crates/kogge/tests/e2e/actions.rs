@@ -40,9 +40,13 @@ struct Console {
 
 impl Console {
     fn of(rig: &Rig) -> Self {
+        allow(rig, "'*'");
+        Self::with_present_rights(rig)
+    }
+
+    fn with_present_rights(rig: &Rig) -> Self {
         let hub = rig.hub();
         let dir = rig.dir();
-        allow(rig, "'*'");
         let pages = hub.beside(|| Pages::of(&hub.as_user("sam"), dir));
         Self { hub, pages }
     }
@@ -155,4 +159,43 @@ fn action_names_its_unwritten_part_a_suspended_source_and_a_recovery() {
 
     rig.hub().patch("gitrepository shop -n kogge-system", r#"{"spec": {"suspend": true}}"#);
     assert!(console.send("GET", SYNC, "").contains("applies the last fetched revision"));
+}
+
+#[test]
+fn on_call_duty_has_the_actions_of_its_commands_and_no_others() {
+    let Some(rig) = Rig::up_or_skip(2) else { return };
+    let hub = rig.hub();
+    let _repository = deploy(&rig);
+    let phase = "get stagedrollout all -n default -o jsonpath={.status.phase}";
+    hub.apply(ROLLOUT);
+    hub.shows(phase, "Complete");
+    hub.apply(config_map("default", "staged", 2));
+    hub.shows(phase, "WaitingForApproval");
+    hub.apply(binding("", "system:kogge:on-call", "kind: User, name: sam"));
+    let console = Console::with_present_rights(&rig);
+
+    let rollout = |action: &str| format!("{action}/StagedRollout.kogge.dev/default/all");
+    for (action, next) in
+        [("approve", "Complete"), ("undo", "Undone"), ("retry", "WaitingForApproval")]
+    {
+        console.perform(&rollout(action));
+        hub.shows(phase, next);
+        rig.pass_seconds(5);
+    }
+    let cluster = |action: &str| format!("{action}/Cluster.cluster.karmada.io/-/member2");
+    let state = "cluster member2 -o jsonpath={.spec.taints[*].effect}{.spec.changes..reason}";
+    for (action, want) in [
+        (cluster("freeze") + "?hours=8&reason=sale", "sale"),
+        (cluster("unfreeze"), ""),
+        (cluster("cordon"), "NoSchedule"),
+        (cluster("drain"), "NoSchedule NoExecute"),
+        (cluster("uncordon"), ""),
+    ] {
+        console.perform(&action);
+        assert_eq!(hub.get(state), want, "{action}");
+        rig.pass_seconds(5);
+    }
+    for action in [SYNC, RESTART, &cluster("edit"), &rollout("edit")] {
+        assert!(console.send("GET", action, "").contains("do not allow"), "{action}");
+    }
 }

@@ -1,5 +1,7 @@
 //! The console in headless Chromium. Each test runs a script of `tests/console`.
 
+mod teams;
+
 #[test]
 fn pages_are_readable_for_everyone() {
     kogge_testkit::browser::run("pages.mjs", None);

@@ -1,6 +1,8 @@
 //! The kinds of Kubernetes that pages use by name, and groups of kinds.
 
-use kogge_api::kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION, OCI_REPOSITORY};
+use kogge_api::kind::{
+    CLUSTER_ROLLOUT, GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION, OCI_REPOSITORY, ROLLOUT,
+};
 use kogge_model::{ObjectKey, Resource};
 
 /// The label selector for the hub's own objects, without those of the fleet view.
@@ -35,6 +37,10 @@ pub fn is_git(key: &ObjectKey) -> bool {
 /// Whether the object applies other objects, and so is an application.
 pub fn is_owner(key: &ObjectKey) -> bool {
     KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key)
+}
+
+pub fn is_rollout(key: &ObjectKey) -> bool {
+    ROLLOUT.matches(key) || CLUSTER_ROLLOUT.matches(key)
 }
 
 /// Whether the object can be synced and suspended.

@@ -93,6 +93,11 @@ impl ApiServer {
         self.state.authorizer.has_rule(user, is_wanted)
     }
 
+    /// The namespaces in which `user` has a RoleBinding, in alphabetical order.
+    pub fn namespaces_of(&self, user: &User) -> Vec<String> {
+        self.state.authorizer.namespaces_of(user)
+    }
+
     /// Whether a ClusterRole allows a request.
     pub fn role_allows(&self, role: &str, request: &RequestInfo) -> bool {
         self.state.authorizer.role_allows(role, request)

@@ -14,6 +14,7 @@ use kogge_api::{
     rollout::{CLUSTER_KIND, FOR_WINDOWS, GROUP, KIND, Phase, RolloutStatus},
 };
 use kogge_engine::{bindings, cache::Cache};
+pub use kogge_model::rbac::OPERATE;
 use kogge_model::{
     ObjectKey, locks, object,
     secrets::is_secret,
@@ -26,8 +27,6 @@ use serde_json::Value;
 use self::revision::Revision;
 use crate::{policies, templates};
 
-/// The verb of RBAC for on-call duty.
-pub const OPERATE: &str = "operate";
 /// Each of these rights to a rollout is enough for its approvals.
 pub const APPROVING_VERBS: [&str; 3] = [OPERATE, "patch", "update"];
 

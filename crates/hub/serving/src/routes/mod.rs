@@ -146,6 +146,7 @@ impl Routes {
             Route::Targets => self.targets(user, name, request.into_parts().0).await,
             Route::Placement => self.preview_placement(user, request.into_body()).await,
             Route::Plan => self.plan(user, request.into_body()).await,
+            Route::Namespaces => Ok(self.own_namespaces(user)),
             Route::Agent(route) => self.serve_agent(route, name, &user.uid, request).await,
         }
     }

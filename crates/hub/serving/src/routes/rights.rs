@@ -1,14 +1,29 @@
 //! Checks a user's rights on objects, for routes that show data about these objects.
 
-use kogge_apiserver::{RequestInfo, User};
+use http::Response;
+use kogge_apiserver::{Body, RequestInfo, User};
 use kogge_model::{ObjectKey, rbac::Attributes};
 
 use super::{
     Routes,
-    response::{Refusal, error},
+    response::{Refusal, error, json_answer},
 };
 
 impl Routes {
+    /// RBAC has no request for this, and the console needs it for users who may not list namespaces.
+    pub(super) fn own_namespaces(&self, user: &User) -> Response<Body> {
+        json_answer(&self.positions.server.namespaces_of(user))
+    }
+
+    /// Refuses a user who may list no kind in any namespace.
+    pub(super) fn may_list_any(&self, user: &User) -> Result<(), Refusal> {
+        let lists = |verb: &String| verb == "list" || verb == "*";
+        if self.positions.server.has_rule(user, &|rule| rule.verbs.iter().any(lists)) {
+            return Ok(());
+        }
+        Err(error(403, "Forbidden", &format!("User {:?} cannot list any resource", user.name)))
+    }
+
     /// Whether a user may get some object of these groups and resources, in any namespace.
     pub(super) fn may_get_any(&self, user: &User, kinds: &[(&str, &str)]) -> bool {
         self.positions.server.has_rule(user, &|rule| {

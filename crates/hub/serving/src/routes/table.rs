@@ -27,6 +27,7 @@ pub(super) enum Route {
     Targets,
     Placement,
     Plan,
+    Namespaces,
     Agent(AgentRoute),
 }
 
@@ -55,6 +56,7 @@ const TABLE: &[(&[&str], &str, Route)] = &[
     (&["GET"], "/kogge/v1/targets/*", Route::Targets),
     (&["POST"], placement::PATH, Route::Placement),
     (&["POST"], kogge_plan::PATH, Route::Plan),
+    (&["GET"], kogge_model::rbac::OWN_NAMESPACES_PATH, Route::Namespaces),
     (&["GET"], "/kogge/v1/clusters/*/desired", Route::Agent(AgentRoute::Desired)),
     (&["POST"], "/kogge/v1/clusters/*/reports", Route::Agent(AgentRoute::Reports)),
     (&["POST"], "/kogge/v1/clusters/*/gossip", Route::Agent(AgentRoute::Gossip)),
@@ -100,6 +102,7 @@ impl Routes {
             Route::Targets => drop(self.target_query(user, name, query)?),
             Route::Placement => self.may_preview(user)?,
             Route::Plan => self.may_plan(user)?,
+            Route::Namespaces => self.may_list_any(user)?,
             Route::Agent(_) => self.check_agent(name, user)?,
         }
         if !methods.contains(&head.method.as_str()) {

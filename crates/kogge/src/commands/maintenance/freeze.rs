@@ -10,7 +10,7 @@ use kogge_api::{
     fleet::{ChangeTimes, Cluster, Freeze as Period},
 };
 use kogge_model::{duration, well_known::OPEN_UNTIL};
-use serde_json::json;
+use kogge_plan::maintenance::{begin_freeze, freeze_patch};
 use tokio::time::{sleep, timeout};
 
 use super::{Clusters, POLL_INTERVAL, Selected};
@@ -71,12 +71,7 @@ pub async fn freeze(args: &Freeze, out: &mut dyn Write) -> anyhow::Result<()> {
             bail!("--until {} has passed", period.until);
         }
     }
-    let change = |cluster: &mut Cluster| {
-        cluster.metadata.annotations.remove(OPEN_UNTIL);
-        cluster.spec.changes.freezes.retain(|it| !it.from.is_empty());
-        cluster.spec.changes.freezes.insert(0, period.clone());
-    };
-    write(&selected, change, out).await?;
+    write(&selected, |cluster| begin_freeze(cluster, &period), out).await?;
     for Cluster { metadata, status, .. } in &selected.clusters {
         if !find_condition(&status.conditions, READY).is_some_and(Condition::is_true) {
             writeln!(
@@ -112,14 +107,9 @@ async fn write(
         cluster
     };
     each(selected.names(), async |name| {
-        let patch = |cluster| {
-            let Cluster { metadata, spec, .. } = changed(cluster);
-            let changes =
-                (!spec.changes.is_empty()).then(|| json!({"freezes": spec.changes.freezes}));
-            json!({"metadata": {"annotations": {OPEN_UNTIL: metadata.annotations.get(OPEN_UNTIL)}}, "spec": {"changes": changes}})
-        };
-        selected.change(name, patch).await
-    }).await?;
+        selected.change(name, |cluster| freeze_patch(&changed(cluster))).await
+    })
+    .await?;
     let is_recovering = warn_in_recovery(&selected.hub).await;
     for Cluster { metadata, spec, .. } in selected.clusters.iter().cloned().map(changed) {
         let name = &metadata.name;

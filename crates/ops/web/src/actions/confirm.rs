@@ -26,7 +26,7 @@ const OUTDATED: &str =
     "Nothing was changed, since the effect differs from your preview. Check it again.";
 
 const RECOVERING: &str = "The hub is in recovery. It stores this change, but places, moves and \
-    deletes nothing until you run kogge identity recovered.";
+    deletes nothing until you run kogge recovery end.";
 
 pub enum Submitted {
     /// The hub has all writes, and the clusters follow later. The next page shows this notice.

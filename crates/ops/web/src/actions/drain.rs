@@ -1,4 +1,4 @@
-//! Drains a cluster, and ends a drain or a cordon.
+//! Cordons or drains a cluster, and ends both.
 
 use kogge_api::{fleet::Cluster, read, whole_seconds};
 use kogge_model::command;
@@ -8,6 +8,19 @@ use serde_json::json;
 
 use super::plan::{Plan, Request, Write, on_clusters};
 use crate::problem::Result;
+
+pub(super) fn cordon(request: &Request<'_>) -> Result<Plan> {
+    let Some(write) = write(request, Step::Cordon)? else {
+        return Ok(Plan::nothing(Markup::default(), "The cluster is cordoned already."));
+    };
+    Ok(Plan {
+        summary: "The cluster gets no further workloads. Those that it has keep running."
+            .to_owned(),
+        writes: vec![write],
+        command: command!("kogge cordon {}", request.key.name).into(),
+        ..Plan::default()
+    })
+}
 
 pub(super) async fn drain(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, .. } = request;

@@ -1,6 +1,7 @@
-//! Sync now, suspend and resume, as the `flux` command does them, and approvals.
+//! Sync now, suspend and resume, as the `flux` command does them, and the approvals of deletions,
+//! failovers and removals.
 
-use kogge_api::{kind, read, rollout::StagedRollout};
+use kogge_api::kind;
 use kogge_model::{command, object, well_known::REQUESTED_AT};
 use kogge_plan::Approval;
 use maud::{Markup, html};
@@ -89,7 +90,6 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
         ("removal", _) => {
             "These clusters leave the fleet. Their workloads move to other clusters first."
         }
-        ("stage", _) => "The clusters of the stage get the newest revision.",
         (_, "Cluster") => {
             "The agent deletes the objects that the hub no longer places on this cluster."
         }
@@ -98,10 +98,6 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
     // The approval's value and the resource version keep it from applying to a later hold.
     let approval = hold.approval(object)?;
     let Approval { annotation, value, .. } = &approval;
-    let mut warnings = vec![hold.message];
-    if hold.subject == "stage" {
-        warnings.extend(read::<StagedRollout>(object)?.status.changes);
-    }
     let metadata = json!({"resourceVersion": object::resource_version(object),
         "annotations": {annotation: value}});
     let planned = kogge_plan::Request::Approval(approval.clone());
@@ -114,10 +110,9 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
     let held = kustomization.as_ref().map(held_objects).unwrap_or_default();
     Ok(Plan {
         summary: summary.to_owned(),
-        warnings,
+        warnings: vec![hold.cause],
         effects: html! { (held) (effects) },
         forecast,
-        is_request: hold.subject == "stage",
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
         command: command!("kubectl annotate {} {}={}", key, annotation, value).into(),
         ..Plan::default()

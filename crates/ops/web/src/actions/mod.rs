@@ -1,32 +1,30 @@
 //! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
 //!
-//! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
-//! page and its execution). `scale`, `relocate`, `rollout`, `git`, `undo`, `drain`, `edit` and `backup` create
-//! the plans, the first two with `placement`.
+//! Reading order: this file (the actions), `rights` (the rights that each needs), `plan` (an action
+//! as data), `confirm` (its page and its execution). The other modules create the plans, and
+//! `placement` helps `scale` and `relocate`.
 
 mod backup;
 mod confirm;
 mod drain;
 mod edit;
+mod freeze;
 mod git;
 mod placement;
 mod plan;
 mod relocate;
+mod rights;
 mod rollout;
 mod scale;
-mod undo;
+mod stages;
 
-use kogge_api::kind;
+use kogge_api::{kind, rollout::RolloutRequest};
 use kogge_model::ObjectKey;
 use maud::{Markup, html};
 
 pub use self::confirm::{Submitted, page, submit};
 use self::plan::{Plan, Request};
-use crate::{
-    data::{Rights, Visit},
-    kinds,
-    problem::Result,
-};
+use crate::{data::Visit, kinds, problem::Result};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -38,16 +36,21 @@ pub enum Action {
     Suspend,
     Resume,
     Approve,
+    Promote,
+    Retry,
     Undo,
+    Cordon,
     Drain,
     Uncordon,
+    Freeze,
+    Unfreeze,
     BackUp,
     Restore,
     Edit,
 }
 
 impl Action {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 19] = [
         Self::Scale,
         Self::Restart,
         Self::RollBack,
@@ -56,9 +59,14 @@ impl Action {
         Self::Suspend,
         Self::Resume,
         Self::Approve,
+        Self::Promote,
+        Self::Retry,
         Self::Undo,
+        Self::Cordon,
         Self::Drain,
         Self::Uncordon,
+        Self::Freeze,
+        Self::Unfreeze,
         Self::BackUp,
         Self::Restore,
         Self::Edit,
@@ -86,8 +94,10 @@ impl Action {
             // A Job or a Pod would run again on its new cluster.
             Self::Move => kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
             Self::Sync | Self::Suspend | Self::Resume => kinds::is_synced(key),
-            Self::Undo => kind::ROLLOUT.matches(key) || kind::CLUSTER_ROLLOUT.matches(key),
-            Self::Drain | Self::Uncordon => kind::CLUSTER.matches(key),
+            Self::Promote | Self::Retry | Self::Undo => kinds::is_rollout(key),
+            Self::Cordon | Self::Drain | Self::Uncordon | Self::Freeze | Self::Unfreeze => {
+                kind::CLUSTER.matches(key)
+            }
             Self::BackUp => key.group == kind::BACKUP.group && key.kind == "BackupStorageLocation",
             Self::Restore => kind::BACKUP.matches(key),
             // No page shows the values of a Secret.
@@ -101,41 +111,6 @@ impl Action {
         }
     }
 
-    pub async fn is_allowed(self, visit: &Visit, key: &ObjectKey) -> Result<bool> {
-        if !self.applies_to(key) {
-            return Ok(false);
-        }
-        let resource = visit.resource(key).await?;
-        let name = key.name.as_str();
-        let suffice = |rights: &Rights| {
-            let allow = |verbs: &[&str], resource, target: &str| {
-                verbs.iter().all(|it| rights.allow(it, &resource, target))
-            };
-            let may_patch = |target: &str| allow(&["get", "patch"], resource.clone(), target);
-            match self {
-                Self::Scale => may_patch(&format!("{name}/scale")),
-                Self::RollBack => {
-                    may_patch(name) && allow(&["list"], rollout::revisions_of(key), "")
-                }
-                Self::Move => {
-                    allow(&["get", "create", "patch"], kind::POLICY.resource(), "")
-                        && allow(&["get", "list"], kind::BINDING.resource(), "")
-                }
-                Self::BackUp => {
-                    allow(&["get"], resource.clone(), name)
-                        && allow(&["create"], kind::BACKUP.resource(), "")
-                }
-                Self::Restore => {
-                    allow(&["get"], resource.clone(), name)
-                        && allow(&["create"], kinds::velero("Restore"), "")
-                }
-                _ => may_patch(name),
-            }
-        };
-        // Rights in the whole fleet save a review for each namespace of a table.
-        Ok(suffice(&*visit.rights("").await?) || suffice(&*visit.rights(&key.namespace).await?))
-    }
-
     async fn plan(self, request: &Request<'_>) -> Result<Plan> {
         match self {
             Self::Scale => scale::plan(request).await,
@@ -145,8 +120,16 @@ impl Action {
             Self::Sync => git::sync(request).await,
             Self::Suspend => Ok(git::suspend(request, true)),
             Self::Resume => Ok(git::suspend(request, false)),
+            Self::Approve if kinds::is_rollout(request.key) => {
+                stages::plan(request, RolloutRequest::Approve).await
+            }
             Self::Approve => git::approve(request).await,
-            Self::Undo => undo::plan(request).await,
+            Self::Promote => stages::plan(request, RolloutRequest::Promote).await,
+            Self::Retry => stages::plan(request, RolloutRequest::Retry).await,
+            Self::Undo => stages::plan(request, RolloutRequest::Undo).await,
+            Self::Cordon => drain::cordon(request),
+            Self::Freeze => freeze::freeze(request),
+            Self::Unfreeze => freeze::unfreeze(request),
             Self::Drain => drain::drain(request).await,
             Self::Uncordon => drain::uncordon(request),
             Self::Edit => Ok(edit::plan(request)),

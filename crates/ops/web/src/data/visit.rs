@@ -16,7 +16,7 @@ use futures::{
 };
 use jiff::Timestamp;
 use kogge_client::Client;
-use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_model::{ObjectKey, Resource, locks, object, rbac::OWN_NAMESPACES_PATH};
 use serde_json::Value;
 use tokio::{
     sync::watch::{Receiver, Sender},
@@ -169,9 +169,8 @@ impl Visit {
         Ok(self.list(query).await.optional()?.unwrap_or_default())
     }
 
-    /// Returns the namespaces in which the user may list a kind, or one empty name for all. RBAC
-    /// has no such query. So the candidates are the namespaces that the user has opened or may
-    /// list.
+    /// Returns the namespaces in which the user may list a kind, or one empty name for all. The
+    /// candidates are the namespaces that the user has opened, and then those with a role of theirs.
     pub async fn namespaces(&self, resource: &Resource) -> Result<Vec<String>> {
         if self.rights("").await?.allow("list", resource, "") {
             return Ok(vec![String::new()]);
@@ -179,12 +178,8 @@ impl Visit {
         if !resource.namespaced {
             return Ok(Vec::new());
         }
-        let listed =
-            self.list_in_scope::<Value>(Query::all(Resource::namespaces()), api::TIMEOUT).await;
-        let listed = listed.and_then(|it| it.ok_or_else(api::late)).optional()?;
-        let listed = listed.iter().flatten().map(|it| object::name(it).to_owned());
+        let names = self.own_namespaces().await?;
         let mut allowed = BTreeSet::new();
-        let names = listed.collect::<Vec<_>>();
         for (index, name) in self.viewer.remembered().into_iter().chain(names).enumerate() {
             if !allowed.contains(&name) && (index >= MAX_REVIEWS || allowed.len() >= MAX_NAMESPACES)
             {
@@ -196,6 +191,16 @@ impl Visit {
             }
         }
         Ok(allowed.into_iter().collect())
+    }
+
+    /// The namespaces with a RoleBinding of the user. An older hub reports none.
+    async fn own_namespaces(&self) -> Result<Vec<String>> {
+        let client = self.client().clone();
+        let read = move || {
+            let client = client.clone();
+            async move { api::get(&client, OWN_NAMESPACES_PATH).await.optional() }
+        };
+        Ok(self.polled(OWN_NAMESPACES_PATH.to_owned(), RETRY, read).await?.unwrap_or_default())
     }
 
     /// Whether a list has reached a limit of [`Self::namespaces`].

@@ -62,9 +62,14 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         (tables::conditions(visit, &object))
     };
     let taints = &typed.spec.taints;
+    let is_cordoned = taints.iter().any(|it| it.key == CORDON_TAINT);
+    let is_frozen = typed.spec.changes.state(&typed.metadata, visit.now).is_frozen();
     let offered = [
+        (Action::Freeze, !is_frozen),
+        (Action::Unfreeze, is_frozen),
+        (Action::Cordon, !is_cordoned),
         (Action::Drain, !Step::is_draining(taints)),
-        (Action::Uncordon, taints.iter().any(|it| it.key == CORDON_TAINT)),
+        (Action::Uncordon, is_cordoned),
     ];
     let offered: Vec<_> = offered
         .into_iter()

@@ -37,6 +37,12 @@ use crate::{
 
 /// `path` has the segments below `/ui`.
 pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
+    // A link must work even if the user has more namespaces than a session shows.
+    if let ["git" | "applications" | "objects" | "actions", .., namespace, _] = *path
+        && namespace != link::NO_NAMESPACE
+    {
+        visit.viewer.remember(namespace);
+    }
     let page = match *path {
         [] => fleet::page(visit).boxed(),
         ["workloads"] => workloads::page(visit).boxed(),

@@ -43,6 +43,11 @@ pub trait Authorizer: Send + Sync {
         self.rules(user, "").iter().any(is_wanted)
     }
 
+    /// The namespaces in which `user` has a RoleBinding, in alphabetical order.
+    fn namespaces_of(&self, _user: &User) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Whether a ClusterRole allows a request.
     fn role_allows(&self, _role: &str, _info: &RequestInfo) -> bool {
         false

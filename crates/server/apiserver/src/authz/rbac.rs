@@ -142,13 +142,19 @@ impl Authorizer for Rbac {
 
     fn has_rule(&self, user: &User, is_wanted: &dyn Fn(&Rule) -> bool) -> bool {
         let index = locks::read(&self.index);
-        let own = index.by_subject.iter().filter(|((_, subject), _)| match subject {
-            Subject::User(name) => *name == user.name,
-            Subject::Group(name) => user.is_in(name),
-        });
+        let own = index.by_subject.iter().filter(|((_, subject), _)| subject.includes(user));
         let mut grants = own.flat_map(|(key, names)| index.grants_of(key, names));
         user.is_master()
             || grants.any(|grant| grant.rules.is_some_and(|it| it.iter().any(is_wanted)))
+    }
+
+    fn namespaces_of(&self, user: &User) -> Vec<String> {
+        let index = locks::read(&self.index);
+        let own = index.by_subject.keys().filter(|(_, subject)| subject.includes(user));
+        let mut names: Vec<String> = own.map(|(namespace, _)| namespace.clone()).collect();
+        names.retain(|it| !it.is_empty());
+        names.dedup();
+        names
     }
 
     fn role_allows(&self, role: &str, info: &RequestInfo) -> bool {
@@ -271,6 +277,13 @@ impl Binding {
 }
 
 impl Subject {
+    fn includes(&self, user: &User) -> bool {
+        match self {
+            Self::User(name) => *name == user.name,
+            Self::Group(name) => user.is_in(name),
+        }
+    }
+
     fn read(subject: &Value, namespace: &str) -> Option<Self> {
         let name = subject["name"].as_str()?.to_owned();
         match subject["kind"].as_str()? {

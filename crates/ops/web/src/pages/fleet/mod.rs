@@ -9,12 +9,12 @@ use kogge_api::kind;
 use kogge_model::text::count;
 use maud::{Markup, html};
 
-use super::{holds, workloads};
+use super::{applications, holds, workloads};
 use crate::{
     data::{Query, Visit},
     kinds,
     problem::{Optional as _, Result},
-    rows::{Cluster, Event, GitObject, Hold, Status, Tone, Usage, Workload, all_holds},
+    rows::{Cluster, Event, GitObject, Hold, Owner, Status, Tone, Usage, Workload, all_holds},
     text::shorten,
     ui::{
         Page, Section,
@@ -39,7 +39,13 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         all_holds(visit),
         Event::newest(visit, |it| it.labels(kinds::ON_HUB)),
     );
-    let Some(clusters) = clusters.optional()? else { return workloads::page(visit).await };
+    let Some(clusters) = clusters.optional()? else {
+        return if Owner::all(visit).await?.is_empty() {
+            workloads::page(visit).await
+        } else {
+            applications::list(visit).await
+        };
+    };
     let workloads = workloads?;
     let holds = holds?;
     let events = events?;

@@ -19,13 +19,13 @@ use crate::{
 
 pub(super) async fn card(visit: &Visit, subject: &Subject) -> Markup {
     // Without the table, the card still has the labels.
-    let table = table(visit, &subject.key).await.unwrap_or_default();
+    let table = table(visit, subject).await.unwrap_or_default();
     let names = items(&table, "/columnDefinitions").iter().map(|it| text(it, "/name"));
     let cells = items(&table, "/rows/0/cells").iter().map(cell);
     let mut facts: Vec<_> = names.zip(cells).skip(1).collect();
     facts.push(("Labels", parts::labels(&subject.object)));
     let mut links = Vec::new();
-    for key in related(subject).filter(|_| visit.param("on").is_empty()).collect::<Vec<_>>() {
+    for key in related(subject).filter(|_| subject.proxy.is_empty()).collect::<Vec<_>>() {
         links.extend(visit.link_to(&key).await.map(|link| (key, link)));
     }
     let links = html! {
@@ -39,9 +39,9 @@ pub(super) async fn card(visit: &Visit, subject: &Subject) -> Markup {
     parts::card("Details", links, parts::details(&facts))
 }
 
-async fn table(visit: &Visit, key: &ObjectKey) -> Result<Value> {
+async fn table(visit: &Visit, Subject { key, proxy, .. }: &Subject) -> Result<Value> {
     let path = api::path(&visit.resource(key).await?, &key.namespace, &key.name);
-    let client = visit.client_of(visit.param("on"));
+    let client = visit.client_of(proxy);
     Ok(api::send(&client, Request::get(path).header(ACCEPT, api::TABLE), &Value::Null)
         .await?
         .into_body())

@@ -44,7 +44,7 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         }
         subject => subject?,
     };
-    let tabs = subject.tabs(visit, &*visit.rights(&subject.key.namespace).await?);
+    let tabs = subject.tabs(&*visit.rights(&subject.key.namespace).await?);
     let tab = tabs::chosen(visit, &tabs)?;
     let explanation = Box::pin(why::explain(visit, &subject)).await?;
     let (command, content) = match tab {
@@ -55,11 +55,8 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         "Events" => events::tab(visit, &subject).await?,
         "Logs" => logs::tab(visit, &subject).await?,
         "Shell" => shell::tab(visit, &subject).await?,
-        "YAML" => (subject.kubectl(visit, "get -o yaml"), manifest(visit, &subject).await?),
-        _ => (
-            subject.kubectl(visit, "describe"),
-            overview(visit, &subject, explanation.as_ref()).await?,
-        ),
+        "YAML" => (subject.kubectl("get -o yaml"), manifest(visit, &subject).await?),
+        _ => (subject.kubectl("describe"), overview(visit, &subject, explanation.as_ref()).await?),
     };
     let body = html! {
         (tabs::bar(visit, &tabs, tab, subject.is_workload() && tab != "YAML"))

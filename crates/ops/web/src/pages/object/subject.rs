@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use kogge_api::{flux::LIVE_HEALTH, kind};
+use http::StatusCode;
+use kogge_api::{
+    flux::{Instance, LIVE_HEALTH},
+    kind,
+};
 use kogge_model::{
     ObjectKey, Resource, command, object, shell::Command, well_known::CLUSTER_LABEL,
 };
@@ -25,15 +29,26 @@ pub(super) struct Subject {
     pub object: Value,
     /// Empty for an object of the hub.
     pub cluster: String,
+    /// The cluster from whose own API the object comes. Empty if the hub has answered.
+    pub proxy: String,
     pub binding: Option<Arc<Binding>>,
     pub sees_bindings: bool,
 }
 
 impl Subject {
-    pub async fn read(visit: &Visit, key: ObjectKey) -> Result<Self> {
+    pub async fn read(visit: &Visit, mut key: ObjectKey) -> Result<Self> {
         let on = link::checked_name("on", visit.param("on"))?;
-        let mut object =
-            if on.is_empty() { visit.get(&key).await? } else { visit.get_on(on, &key).await? };
+        let right = format!("{on}/proxy");
+        let may_proxy = visit.rights("").await?.allow("get", &kind::CLUSTER.resource(), &right);
+        let proxy = if may_proxy { on } else { "" };
+        let mut object = match on {
+            "" => visit.get(&key).await?,
+            _ if may_proxy => visit.get_on(on, &key).await?,
+            _ => {
+                key.name = Instance::name_on_hub(&key.name, on);
+                visit.get(&key).await.map_err(without_proxy)?
+            }
+        };
         // The kind decides which fields are secret, so it must not depend on a cluster's response.
         let fields = object
             .as_object_mut()
@@ -41,13 +56,14 @@ impl Subject {
         fields.insert("kind".into(), key.kind.as_str().into());
         let viewed = object::label(&object, CLUSTER_LABEL)
             .filter(|it| key.name.ends_with(&format!(".{it}")));
-        let cluster = viewed.unwrap_or(on).to_owned();
+        let cluster = viewed.unwrap_or(proxy).to_owned();
         let binding =
             if cluster.is_empty() { Binding::find(visit, &key).await.optional()? } else { None };
         Ok(Self {
             key,
             object,
             cluster,
+            proxy: proxy.to_owned(),
             sees_bindings: binding.is_some(),
             binding: binding.flatten(),
         })
@@ -77,9 +93,9 @@ impl Subject {
     }
 
     /// Returns the tabs that the kind has and the user may see.
-    pub fn tabs(&self, visit: &Visit, rights: &Rights) -> Vec<&'static str> {
+    pub fn tabs(&self, rights: &Rights) -> Vec<&'static str> {
         let pods = Resource::pods();
-        let on_fleet = visit.param("on").is_empty();
+        let on_fleet = self.proxy.is_empty();
         let has_pods = on_fleet && rights.allow("list", &pods, "");
         let has_logs = if self.is_workload() { has_pods } else { on_fleet && self.is(&pods) };
         let sees_live =
@@ -158,11 +174,20 @@ impl Subject {
         command!("kubectl get pods {} -o {} {}", scope, output, selection)
     }
 
-    pub fn kubectl(&self, visit: &Visit, verb: &str) -> String {
+    pub fn kubectl(&self, verb: &str) -> String {
         let verb = Command::of(verb.split(' '));
-        match visit.param("on") {
+        match self.proxy.as_str() {
             "" => command!("kubectl {} {}", verb, self.key).into(),
             on => command!("kubectl --context={} {} {}", on, verb, self.key).into(),
         }
     }
+}
+
+/// The hub shows only some kinds of a cluster as `NAME.CLUSTER`, so a missing object may still exist.
+fn without_proxy(mut problem: Problem) -> Problem {
+    if problem.status == StatusCode::NOT_FOUND {
+        problem.message +=
+            ". The cluster may still have it, but your roles do not allow clusters/proxy";
+    }
+    problem
 }

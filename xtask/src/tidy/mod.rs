@@ -5,13 +5,14 @@
 //! times of the tests, `circles` the imports between modules, `english` the comments, `fault_tests`
 //! docs/internals/fault-tests.md, `folders` the arrows between features, `messages` searches in kogge's
 //! own text, `packing` lines that are hard to read, `roadmap` the table of ROADMAP.md, `text` sizes, names
-//! and bans, and `words` the vocabulary.
+//! and bans, `exempt` clients that skip the rules of admission, and `words` the vocabulary.
 
 mod arrows;
 mod base;
 mod budgets;
 mod circles;
 mod english;
+mod exempt;
 mod fault_tests;
 mod folders;
 mod messages;
@@ -67,6 +68,7 @@ fn find(files: &Files) -> Vec<Finding> {
         text::check(path, text, &mut findings);
     }
     budgets::check(files, &mut findings);
+    exempt::check(files, &mut findings);
     fault_tests::check(files, &mut findings);
     folders::check(files, &mut findings);
     messages::check(files, &mut findings);

@@ -13,11 +13,13 @@ mod row;
 mod schedule;
 mod schema;
 
+pub mod approval;
 pub mod condition;
 pub mod dns;
 pub mod fleet;
 pub mod flux;
 pub mod gossip;
+pub mod hub_annotations;
 pub mod interpreter;
 pub mod kind;
 pub mod learnt;

@@ -16,6 +16,3 @@ pub mod place;
 pub mod switch;
 pub mod target;
 pub mod tenancy;
-
-/// The group of the hub's user while it writes the objects of a Kustomization or a HelmRelease.
-pub const SOURCES_GROUP: &str = "system:kogge:sources";

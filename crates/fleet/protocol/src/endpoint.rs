@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The annotation of a Secret that holds its [`Record`].
-pub const ENDPOINT: &str = "kogge.dev/endpoint";
+pub const ENDPOINT: &str = kogge_api::fleet::TOKEN_ENDPOINT;
 
 /// The server that credentials may be sent to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

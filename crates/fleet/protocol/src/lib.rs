@@ -48,9 +48,7 @@ pub const FLEET_KEY_PATH: &str = "/kogge/v1/fleet-key";
 /// The type of bootstrap tokens among Secrets, as in Kubernetes.
 pub const TOKEN_TYPE: &str = kogge_model::well_known::JOIN_TOKEN_TYPE;
 
-/// The annotation of a used token. It holds the uid of the certificate request and the name of the
-/// cluster. Earlier releases wrote the name of the request.
-pub const USED_BY: &str = "kogge.dev/used-by";
+pub use kogge_api::hub_annotations::USED_BY;
 
 /// The key in the Secret of a token with the labels, region, zone and provider of its cluster, as
 /// the JSON of an [`Introduction`]. Without it the agent chooses them, as in earlier releases.

@@ -5,6 +5,7 @@
 
 use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
+pub use kogge_api::hub_annotations::ADOPTED;
 use kogge_api::{
     Message,
     fleet::{Cluster, ClusterSpec, SyncMode},
@@ -26,9 +27,6 @@ use crate::{
 };
 
 const ADOPTED_REASON: &str = "Adopted";
-
-/// The annotation of an adopted Cluster, with the time of the adoption.
-pub const ADOPTED: &str = "kogge.dev/adopted";
 
 /// The status of an agent with a valid certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::{context::Context, kinds::stored_cluster};
 
-const ANNOTATION: &str = "kogge.dev/ahead-of-hub";
+const ANNOTATION: &str = kogge_api::hub_annotations::AHEAD_OF_HUB;
 
 const MOST_NAMED: usize = 5;
 

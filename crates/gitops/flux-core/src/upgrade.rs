@@ -5,8 +5,10 @@
 //!
 //! Version 0.4 has stored some facts only in messages. These never change, and are read here alone.
 
+use kogge_api::hub_annotations::STOPPED_AT;
 use kogge_api::{Condition, condition, flux::StageRun, kind::KUSTOMIZATION, reason};
-use kogge_client::{Client, Error};
+use kogge_client::Error;
+use kogge_engine::hub_client::HubClient;
 use kogge_model::{
     ObjectKey, command,
     object::{self, annotation, items, text},
@@ -15,9 +17,6 @@ use kogge_model::{
 use kogge_owners::owner::Owner;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-/// The annotation with a [`Stop`], as JSON.
-const STOPPED_AT: &str = "kogge.dev/stopped-at";
 
 #[derive(PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -80,7 +79,7 @@ pub fn why_stopped(object: &Value, omissions: Option<&str>) -> Option<String> {
 }
 
 /// Removes the mark of a Kustomization that runs again, so that no later revision waits.
-pub async fn remove_mark(hub: &Client, kustomization: &Value) -> Result<(), Error> {
+pub async fn remove_mark(hub: &HubClient, kustomization: &Value) -> Result<(), Error> {
     if annotation(kustomization, STOPPED_AT).is_some() {
         let key = ObjectKey::of(kustomization);
         let patch = json!({"metadata": {"annotations": {STOPPED_AT: null}}});

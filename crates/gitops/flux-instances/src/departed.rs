@@ -110,18 +110,24 @@ pub async fn delete(hub: &Context, key: &ObjectKey, keeps_objects: bool) -> Resu
     let resource = hub.resource(object::text(&stored, "/apiVersion"), &key.kind).await?;
     let writer = kogge_owners::lineage::parent_of(&stored)
         .or_else(|| kogge_owners::lineage::writer(&stored));
-    let client =
-        writer.map_or_else(|| hub.client.clone(), |it| hub.tenants.client_for(Cause::new(it)));
+    let client = writer.map(|it| hub.tenants.client_for(Cause::new(it)));
+    let ObjectKey { namespace, name, .. } = key;
     let steps = async {
         if keeps_objects && (KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key)) {
             let patch = json!({"spec": {"suspend": true}});
-            client.merge(&resource, &key.namespace, &key.name, None, &patch).await?;
+            match &client {
+                Some(client) => client.merge(&resource, namespace, name, None, &patch).await?,
+                None => hub.client.merge(&resource, namespace, name, None, &patch).await?,
+            };
         }
         let options = DeleteOptions {
             uid: Some(object::uid(&stored).to_owned()),
             ..DeleteOptions::default()
         };
-        client.delete(&resource, &key.namespace, &key.name, &options).await
+        match &client {
+            Some(client) => client.delete(&resource, namespace, name, &options).await,
+            None => hub.client.delete(&resource, namespace, name, &options).await,
+        }
     };
     match steps.await {
         Err(error) if error.is_not_found() => Ok(()),

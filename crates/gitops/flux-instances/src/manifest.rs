@@ -3,8 +3,10 @@
 //! The stored references already name their targets on the hub. So no controller and no tool needs
 //! a rule for finding the cluster's own source or dependency.
 
-use kogge_api::flux::{HelmRelease, INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE, Instance};
-use kogge_flux_core::bootstrap::{FOUND, TAKEN, VARIANT};
+use kogge_api::{
+    flux::{HelmRelease, INSTANCE_HOME, Instance},
+    hub_annotations,
+};
 use kogge_model::{ObjectKey, object, well_known::CLUSTER_LABEL};
 use kogge_owners::kinds;
 use kogge_placement::{
@@ -53,9 +55,8 @@ pub fn for_cluster(
     let metadata = &mut object["metadata"];
     rename(metadata, cluster);
     map(metadata, "labels").insert(CLUSTER_LABEL.to_owned(), cluster.into());
+    map(metadata, "annotations").retain(|name, _| !hub_annotations::ALL.contains(&&**name));
     map(metadata, "annotations").insert(INSTANCE_HOME.to_owned(), home.into());
-    map(metadata, "annotations")
-        .retain(|name, _| ![INSTANCE_OF, INSTANCE_STAGE, FOUND, TAKEN, VARIANT].contains(&&**name));
 }
 
 /// A wildcard of an Alert covers only the cluster's instances. With Flux it would cover the source of

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use kogge_api::kind::{ARTIFACT_GENERATOR, HELM_RELEASE, KUSTOMIZATION};
+use kogge_api::{
+    hub_annotations::ORIGIN_HASH,
+    kind::{ARTIFACT_GENERATOR, HELM_RELEASE, KUSTOMIZATION},
+};
 use kogge_client::Error;
 use kogge_engine::{
     cache::{Cache, Changed},
@@ -19,9 +22,6 @@ use serde_json::{Value, json};
 
 use crate::departed;
 
-/// The annotation with a hash of the origin's last version. A user's request or suspension of the
-/// variant stays until the origin changes.
-const ORIGIN_HASH: &str = "kogge.dev/origin-hash";
 /// The time for a new variant to get a reader, and between two searches for one.
 const UNUSED: Duration = Duration::from_mins(10);
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
+use kogge_api::hub_annotations::INSTANCE_HASH as HASH;
 use kogge_api::{
     condition,
     flux::{INSTANCE_OF, INSTANCE_STAGE},
@@ -22,8 +23,6 @@ use serde_json::{Map, Value, json};
 use super::{Parents, decide::Plan, manifest, status, triggers::Targets};
 
 const MANAGER: &str = "kogge-instances";
-/// The annotation with the hash of an instance's manifest.
-const HASH: &str = "kogge.dev/instance-hash";
 /// In place of a hash: the instance got only its parent's suspension, since it had no manifest.
 const ONLY_SUSPENDED: &str = "suspended";
 

@@ -186,11 +186,7 @@ impl ReleaseController {
         let resource = self.hub.resource(source::API_VERSION, HELM_CHART).await?;
         let options = Apply { manager: MANAGER, force: true, dry_run: false };
         let cause = Cause::new(key_of(&release.metadata.namespace, &release.metadata.name));
-        let client = match Instance::of_metadata(&release.metadata) {
-            Some(_) => self.hub.tenants.client_for(cause),
-            None => self.hub.client.clone(),
-        };
-        let written = client.apply(&resource, &chart, options).await;
+        let written = self.hub.tenants.client_for(cause).apply(&resource, &chart, options).await;
         let written = written.map_err(|it| failed(it.chain()))?;
         self.hub.revisions.reached(&written).await;
         release.status.helm_chart = path(&key);

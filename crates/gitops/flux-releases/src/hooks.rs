@@ -20,7 +20,7 @@ pub(super) const HOOKS_RAN: &str = "HooksRan";
 pub(super) const HOOKS_MISSED: &str = "InstallHooksMissed";
 
 /// The annotation with the names of the clusters, separated by commas.
-pub(super) const RAN_ON: &str = "kogge.dev/hooks-ran-on";
+pub(super) const RAN_ON: &str = kogge_api::flux::HOOKS_RAN_ON;
 
 type Names = BTreeSet<String>;
 

@@ -10,8 +10,8 @@ use http_body_util::{BodyExt as _, Limited};
 use kogge_apiserver::{Enforcer, Scrutiny, User, WebhookCall};
 use kogge_backup_controllers::RESTORER;
 use kogge_client::{Client, Credentials, encode};
+use kogge_engine::hub_client::SOURCES_GROUP;
 use kogge_model::{chain, command, locks, object};
-use kogge_owners::SOURCES_GROUP;
 use serde_json::Value;
 
 use super::{

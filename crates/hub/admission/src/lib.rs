@@ -17,6 +17,7 @@ mod enforcer;
 mod flux;
 mod handover;
 mod health_rules;
+mod hub_annotations;
 mod import;
 mod instance;
 mod interpreter;
@@ -292,6 +293,7 @@ impl Admission for HubAdmission {
         }
         warnings.extend(self.review_own(request)?);
         if let Some(hub) = self.hub.get() {
+            hub_annotations::review(request, &hub)?;
             warnings.extend(tenant::review(request, &hub, &self.policies, &self.arriving)?);
         }
         Ok(warnings)

@@ -5,8 +5,8 @@
 
 use kogge_api::{
     Kind,
+    approval::ApprovalKind,
     kind::{CLUSTER, CLUSTER_ROLLOUT, FEDERATION, HELM_RELEASE, KUSTOMIZATION, ROLLOUT},
-    rollout::RolloutRequest,
 };
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, RequestInfo, status::Failure};
 use kogge_model::{
@@ -63,11 +63,7 @@ pub(super) fn review(request: &AdmissionRequest, server: &ApiServer) -> Result<(
 
 /// An object without the fields that the verb may change.
 fn fixed(object: &Value) -> Value {
-    let is_request = |name: &str| {
-        name == OPEN_UNTIL
-            || name.starts_with("kogge.dev/approve-")
-            || RolloutRequest::ALL.iter().any(|it| it.annotation() == name)
-    };
+    let is_request = |name: &str| name == OPEN_UNTIL || ApprovalKind::of(name).is_some();
     let mut rest = object.clone();
     let mut retain = |path: &str, stays: &dyn Fn(&str) -> bool| {
         if let Some(Value::Object(fields)) = rest.pointer_mut(path) {

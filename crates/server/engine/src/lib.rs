@@ -12,6 +12,7 @@ pub mod causes;
 pub mod controllers;
 pub mod events;
 pub mod fleet_secrets;
+pub mod hub_client;
 pub mod links;
 pub mod long_tasks;
 pub mod recovery;
@@ -21,12 +22,14 @@ mod timetable;
 pub mod upgrades;
 
 use jiff::Timestamp;
-use kogge_apiserver::{ApiServer, User};
-use kogge_client::{Client, Error};
+use kogge_apiserver::ApiServer;
+use kogge_client::Error;
 use kogge_model::{ObjectKey, Part, Resource};
 use serde_json::{Value, json};
 
-use crate::{cache::Cache, events::Recorder, recovery::Recovery, revisions::Revisions};
+use crate::{
+    cache::Cache, events::Recorder, hub_client::HubClient, recovery::Recovery, revisions::Revisions,
+};
 
 /// The user of the hub's controllers.
 pub const HUB_USER: &str = "system:kogge:hub";
@@ -36,8 +39,7 @@ pub const HUB_USER: &str = "system:kogge:hub";
 pub struct Engine {
     pub server: ApiServer,
     pub cache: Cache,
-    /// A client of the hub's own API, in process and with all rights.
-    pub client: Client,
+    pub client: HubClient,
     pub events: Recorder,
     pub now: fn() -> Timestamp,
     pub recovery: Recovery,
@@ -53,8 +55,7 @@ impl Engine {
         recovery: Recovery,
         now: fn() -> Timestamp,
     ) -> (Self, events::Queue) {
-        let client =
-            kogge_client::from_service(server.local(User::system(HUB_USER))).of_own_server();
+        let client = HubClient::new(&server);
         let (events, queue) = Recorder::new();
         let revisions = Revisions::default();
         let long_tasks = long_tasks::LongTasks::default();
@@ -67,7 +68,7 @@ impl Engine {
     }
 
     /// Merges a patch into an object's status, unless the cached object has all of it already.
-    /// Returns a [receipt](Client::with_receipts) if it was written.
+    /// Returns a [receipt](HubClient::with_receipts) if it was written.
     pub async fn patch_status(
         &self,
         api_version: &str,
@@ -98,7 +99,7 @@ impl Engine {
     }
 
     /// Replaces an object's whole status. Fields that the new one lacks are removed. Returns a
-    /// [receipt](Client::with_receipts) if it was written.
+    /// [receipt](HubClient::with_receipts) if it was written.
     pub async fn replace_status(
         &self,
         api_version: &str,

@@ -1,7 +1,7 @@
 //! Keeps the backup of a cluster from giving rights on the hub. The users of a cluster can write any
 //! mark there, and its roles were never meant for the fleet.
 
-use kogge_api::flux::{INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE};
+use kogge_api::{hub_annotations, tenant::EXEMPT};
 use kogge_model::{
     object::{self, namespace},
     well_known::{
@@ -16,19 +16,12 @@ use crate::{
     resources::{BINDINGS, CLUSTER_ROLES},
 };
 
-const MARKS: [&str; 8] = [
-    ALLOW_OVERWRITE,
-    ENFORCE_ON_HUB,
-    INSTANCE_HOME,
-    kogge_api::tenant::EXEMPT,
-    INSTANCE_OF,
-    INSTANCE_STAGE,
-    RESERVED,
-    SHARE_WITH_CLUSTERS,
-];
+/// The annotations with which an administrator gives rights.
+const GRANTS: [&str; 5] = [ALLOW_OVERWRITE, ENFORCE_ON_HUB, EXEMPT, RESERVED, SHARE_WITH_CLUSTERS];
 
 pub(super) fn remove_marks(object: &mut Value) {
-    remove(object, "/metadata/annotations", &MARKS);
+    remove(object, "/metadata/annotations", &GRANTS);
+    remove(object, "/metadata/annotations", &hub_annotations::ALL);
 }
 
 /// Whether an object would give rights in the whole fleet, or configure it. Flux's objects in a
@@ -46,4 +39,20 @@ pub(super) fn reaches_fleet(resource: &str, object: &Value, trusted: &[String]) 
         || namespace(object) == SYSTEM_NAMESPACE
         || is_trusted && (group == RBAC_GROUP || group.ends_with(".fluxcd.io"))
         || namespace(object).is_empty() && is_hub_kind
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn backup_of_a_cluster_brings_none_of_the_hubs_annotations() {
+        for name in hub_annotations::ALL {
+            let mut object = json!({"metadata": {"annotations": {name: "a", "own": "b"}}});
+            remove_marks(&mut object);
+            assert_eq!(object["metadata"]["annotations"], json!({"own": "b"}));
+        }
+    }
 }

@@ -24,3 +24,6 @@ use crate::Row;
 pub(crate) fn rows() -> Vec<Row> {
     vec![federation::row(), cluster::row()]
 }
+
+/// The annotation of a cluster's Secret with the server for which its token is meant.
+pub const TOKEN_ENDPOINT: &str = "kogge.dev/endpoint";

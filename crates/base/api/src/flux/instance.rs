@@ -28,6 +28,8 @@ pub const INSTANCE_PRESERVED: &str = "kogge.dev/instance-preserved";
 /// The annotation of a parent with the clusters whose root only names the settings of Git. It has names or
 /// patterns, separated by commas.
 pub const BOOTSTRAP_HELD: &str = "kogge.dev/bootstrap-held";
+/// The annotation of a HelmRelease with the clusters that have run the hooks of its install.
+pub const HOOKS_RAN_ON: &str = "kogge.dev/hooks-ran-on";
 /// The annotation of a root with the settings that it has read from Git.
 pub const BOOTSTRAP_FOUND: &str = "kogge.dev/bootstrap-found";
 

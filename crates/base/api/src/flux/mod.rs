@@ -36,8 +36,8 @@ pub use helm_release::{
 };
 pub use helm_repository::{HelmRepository, HelmRepositorySpec};
 pub use instance::{
-    BOOTSTRAP_FOUND, BOOTSTRAP_HELD, ClusterLabels, INSTANCE_HOME, INSTANCE_OF, INSTANCE_PRESERVED,
-    INSTANCE_STAGE, INSTANCES, Instance, InstanceStage,
+    BOOTSTRAP_FOUND, BOOTSTRAP_HELD, ClusterLabels, HOOKS_RAN_ON, INSTANCE_HOME, INSTANCE_OF,
+    INSTANCE_PRESERVED, INSTANCE_STAGE, INSTANCES, Instance, InstanceStage,
 };
 pub use kustomization::{
     Dependency, Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus,

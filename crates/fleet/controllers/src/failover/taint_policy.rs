@@ -3,6 +3,7 @@
 //! An annotation of the Cluster records these taints. So the guard still covers them after their
 //! policy is deleted.
 
+pub(super) use kogge_api::hub_annotations::POLICY_TAINTS;
 use kogge_api::{
     Condition, find_condition, fleet,
     policy::{ClusterAffinity, ClusterTaintPolicy, MatchCondition},
@@ -19,9 +20,6 @@ use serde_json::{Value, json};
 use kogge_model::well_known::INACTIVE;
 
 pub const KIND: &str = "ClusterTaintPolicy";
-
-/// The annotation of a Cluster with the taints from policies: `KEY:EFFECT=POLICY`, with commas.
-pub(super) const POLICY_TAINTS: &str = "kogge.dev/policy-taints";
 
 /// The value of [`POLICY_TAINTS`] for these taints.
 pub(super) fn record(taints: &[TimedTaint]) -> Option<String> {

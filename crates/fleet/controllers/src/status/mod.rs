@@ -156,12 +156,8 @@ impl StatusController {
             return Ok(());
         }
         let resource = self.hub.resource(&binding.spec.resource.api_version, &key.kind).await?;
-        let metadata = json!({"resourceVersion": object::resource_version(&template)});
-        let patch = json!({"metadata": metadata, "spec": {"replicas": sum}});
         let client = self.hub.client.named(autoscaled::MANAGER);
-        ignore_not_found(
-            client.merge(&resource, &key.namespace, &key.name, Some("scale"), &patch).await,
-        )
+        ignore_not_found(client.record_replicas(&resource, &template, sum).await)
     }
 
     /// Writes a status. That change causes no further run.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+pub(super) use kogge_api::approval::APPROVE_REMOVAL;
 use kogge_api::fleet::{Cluster, Federation, FederationMember, Taint};
 use kogge_model::command;
 use kogge_state::kinds::LEAVING;
@@ -14,8 +15,6 @@ use serde_json::{Value, json};
 
 /// The label of a Cluster that names the Federation that created it.
 pub(super) const LABEL: &str = "kogge.dev/federation";
-/// The annotation that approves the removal of a large part of the fleet at once.
-pub(super) const APPROVE_REMOVAL: &str = "kogge.dev/approve-removal";
 
 /// One Federation and its fleet, at one instant.
 #[derive(Clone, Debug)]

@@ -7,11 +7,9 @@ use std::{
 };
 
 use kogge_apiserver::User;
-use kogge_engine::HUB_USER;
-use kogge_model::{ObjectKey, locks, object, well_known::MASTERS};
+use kogge_engine::hub_client::checked_hub;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::Value;
-
-use crate::SOURCES_GROUP;
 
 /// A refused write leaves an entry too, so all go at this number.
 const MAX_AUTHORS: usize = 10_000;
@@ -44,11 +42,6 @@ impl Cause {
         }
         user
     }
-}
-
-/// Has all rights of the hub, but the rules of admission apply to it.
-pub(super) fn checked_hub() -> User {
-    User::new(HUB_USER, [MASTERS, SOURCES_GROUP].map(str::to_owned))
 }
 
 struct Change {

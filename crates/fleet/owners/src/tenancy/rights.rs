@@ -4,7 +4,7 @@
 use kogge_api::flux::{GitRepository, Kustomization};
 use kogge_apiserver::{RequestInfo, User};
 use kogge_client::{Client, Error};
-use kogge_engine::Engine;
+use kogge_engine::{Engine, hub_client::checked_hub};
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, object, rbac::TENANT_ROLE, well_known::SYSTEM_NAMESPACE};
 use kogge_placement::reserved::Reserved;
@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{
     Action, DEFAULT, Identity, LIST, Tenancy, Trust, advice,
-    authors::{Authors, Cause, checked_hub},
+    authors::{Authors, Cause},
     is_system,
     remedy::{self, Facts, Remedy},
     restored,
@@ -30,9 +30,9 @@ pub struct Tenants {
 
 impl Tenants {
     /// Must run before users can write to the hub, since the first start with a store records the
-    /// trusted namespaces.
-    pub async fn start(tenancy: Tenancy, hub: &Engine) -> Result<Self, Error> {
-        record(&hub.client).await?;
+    /// trusted namespaces. No webhook may stop that write of `exempt`.
+    pub async fn start(tenancy: Tenancy, hub: &Engine, exempt: &Client) -> Result<Self, Error> {
+        record(exempt).await?;
         Ok(Self::new(tenancy, hub))
     }
 
@@ -156,7 +156,7 @@ impl Tenants {
     /// Kustomizations that are not ready, and policies without the right to place. `None` if there
     /// are none.
     pub async fn unrestored(&self) -> Result<Option<String>, Error> {
-        restored::unrestored(&self.hub.client, &self.tenancy.policies.reserved).await
+        restored::unrestored(self.hub.client.checked(), &self.tenancy.policies.reserved).await
     }
 
     /// A client with the rights of `identity` and no others.

@@ -14,6 +14,7 @@ mod variant;
 pub use kogge_api::flux::BOOTSTRAP_HELD;
 use kogge_api::{
     flux::{BOOTSTRAP_FOUND, INSTANCE_OF, Instance},
+    hub_annotations,
     kind::KUSTOMIZATION,
 };
 use kogge_model::object;
@@ -31,8 +32,8 @@ pub const CONFIRMED: &str = "bootstrap-confirmed.kogge.dev/";
 
 /// The annotations with [`Settings`], [`Taken`] and [`Variant`], as JSON.
 pub const FOUND: &str = BOOTSTRAP_FOUND;
-pub const TAKEN: &str = "kogge.dev/bootstrap-taken";
-pub const VARIANT: &str = "kogge.dev/source-variant";
+pub const TAKEN: &str = hub_annotations::BOOTSTRAP_TAKEN;
+pub const VARIANT: &str = hub_annotations::SOURCE_VARIANT;
 
 /// Whether an object is an instance whose directory may make it a root.
 pub fn may_be_root(object: &Value) -> bool {

@@ -60,7 +60,9 @@ impl Variant {
 
     pub fn spec(&self, origin: &Value) -> Value {
         let mut spec = origin["spec"].clone();
-        for (name, value) in &self.fields {
+        // An earlier release has let users write the annotation.
+        for (name, value) in self.fields.iter().filter(|(name, _)| CONTENT.contains(&name.as_str()))
+        {
             let own = &origin["spec"][name];
             let stays = match name.as_str() {
                 VERIFY => !own.is_null(),
@@ -100,5 +102,15 @@ mod tests {
         in_git["ref"] = json!({"tag": "v1"});
         let spec = Variant::between(&origin, &in_git).unwrap().spec(&origin);
         assert_eq!(spec, json!({"url": "hub", "ref": {"tag": "v1"}, "verify": "hub"}));
+    }
+
+    #[test]
+    fn forged_annotation_changes_no_other_field() {
+        let origin = json!({"spec": {"url": "hub"}});
+        let fields = Map::from_iter([("url".to_owned(), json!("forged"))]);
+        assert_eq!(
+            Variant { origin: ObjectKey::of(&origin), fields }.spec(&origin),
+            origin["spec"]
+        );
     }
 }

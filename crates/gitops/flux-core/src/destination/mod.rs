@@ -97,7 +97,9 @@ impl Destination {
         let standing = open::standing(hub, &place);
         let owner = hub.cache.unmanaged(&writer.key()).unwrap_or_default();
         let opened = match &place {
-            Place::Hub => Ok([hub.tenants.client(&identity).into(), hub.client.clone().into()]),
+            Place::Hub => {
+                Ok([hub.tenants.client(&identity).into(), hub.client.checked().clone().into()])
+            }
             _ if only_reads => hub.clients.open(hub, writer, &identity, &Standing::default()).await,
             _ => {
                 let opened = hub.clients.open(hub, writer, &identity, &standing).await;
@@ -219,7 +221,7 @@ impl Destination {
 
     fn server_of(&self, group: &str, kind: &str) -> Reader {
         let is_on_hub = self.is_on_hub(&ObjectKey::new(group, kind, "", ""));
-        if is_on_hub { self.hub.client.clone().into() } else { self.own.clone() }
+        if is_on_hub { self.hub.client.checked().clone().into() } else { self.own.clone() }
     }
 
     pub async fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {

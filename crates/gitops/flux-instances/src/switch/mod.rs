@@ -218,7 +218,7 @@ impl Parents {
                 && hub.cache.value(key).and_then(|it| release_of(&it)).as_ref() == Some(&owner.key)
         };
         if let Some(chart) = stages::source_keys(&owner.stored).into_iter().find(is_own_chart) {
-            self.delete_on_hub(&hub.client, &chart).await?;
+            self.delete_on_hub(hub.client.checked(), &chart).await?;
         }
         for record in helm_records(hub, owner).await? {
             self.delete_on_hub(

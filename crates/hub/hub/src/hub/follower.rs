@@ -103,7 +103,12 @@ impl Follower {
     pub fn archive_events(&mut self, dir: PathBuf, bounds: Bounds) {
         if dir.exists() {
             let Engine { client, now, .. } = &self.hub.engine;
-            self.tasks.spawn(self.hub.archive.clone().keep(client.clone(), *now, dir, bounds));
+            self.tasks.spawn(self.hub.archive.clone().keep(
+                client.checked().clone(),
+                *now,
+                dir,
+                bounds,
+            ));
         }
     }
 }

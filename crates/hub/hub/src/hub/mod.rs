@@ -18,13 +18,14 @@ use kogge_admission::{HubAdmission, Started, consent};
 use kogge_agent::link::ClusterState;
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{
-    ApiServer, Authorization, Config, audit::Audit, pki::CurrentAuthority, serve::Extensions,
+    ApiServer, Authorization, Config, User, audit::Audit, pki::CurrentAuthority, serve::Extensions,
 };
 use kogge_archive::Bounds;
 use kogge_backup_controllers::{Backups, FilesRoute, Host};
+use kogge_client::Client;
 use kogge_controllers::placement::upgrade::record_spread;
 use kogge_engine::{
-    Engine,
+    Engine, HUB_USER,
     cache::Cache,
     events,
     recovery::{Recovering, Recovery},
@@ -159,16 +160,17 @@ impl Hub {
         let server = ApiServer::start(options.store, config).await?;
         let works = Works::new(id, recovery.is_active());
         let (engine, recorded) = Engine::new(server.clone(), cache, recovery, options.now);
+        let exempt = exempt_client(&server);
         write_own_objects(&engine, &options.tenancy, is_new).await?;
-        let tenants = Tenants::start(options.tenancy, &engine).await;
+        let tenants = Tenants::start(options.tenancy, &engine, &exempt).await;
         let departures = Departures::open(&options.data_dir).map_err(StartError::Recovery)?;
         let tenants = tenants.map_err(StartError::Tenancy)?;
         let apis = cluster_apis(policies.clone());
         let hub = Context::new(engine, tenants, works, departures, apis);
         let mut tasks = JoinSet::new();
         started.set(&hub);
-        pull::grant(&hub.client).await?;
-        tasks.spawn(events::write(hub.client.clone(), recorded, options.now));
+        pull::grant(&exempt).await?;
+        tasks.spawn(events::write(exempt, recorded, options.now));
         let (reports, report_events) = Reports::new();
         let backups = Backups::new(
             hub.engine.clone(),
@@ -260,8 +262,9 @@ impl Hub {
     pub fn archive_events(&mut self, dir: PathBuf, bounds: Bounds) {
         let events = self.server.registry().find("", "v1", "events").cloned();
         let events = events.expect("Events are a built-in kind");
-        let Context { engine: Engine { client, now, .. }, apis, archive, .. } = &*self.context;
-        let inputs = Inputs { client: client.clone(), apis: apis.clone(), events, now: *now };
+        let Context { engine: Engine { server, now, .. }, apis, archive, .. } = &*self.context;
+        let inputs =
+            Inputs { client: exempt_client(server), apis: apis.clone(), events, now: *now };
         self.tasks.spawn(archive.clone().start(inputs, dir, bounds));
     }
 
@@ -335,21 +338,28 @@ fn serve_views(
     fleet
 }
 
+/// A client that no rule of admission checks, for the hub's own roles, Events and marks. It never
+/// reaches a controller.
+fn exempt_client(server: &ApiServer) -> Client {
+    kogge_client::from_service(server.local(User::system(HUB_USER))).of_own_server()
+}
+
 async fn write_own_objects(
     engine: &Engine,
     tenancy: &Tenancy,
     is_new: bool,
 ) -> Result<(), StartError> {
+    let client = exempt_client(&engine.server);
     if is_new {
         // An upgrade must refuse nothing, so only a new hub enforces Pod Security by itself.
-        kogge_engine::upgrades::mark_done(&engine.client, consent::ENFORCE).await?;
+        kogge_engine::upgrades::mark_done(&client, consent::ENFORCE).await?;
     }
     // Placement has its own line.
     engine.server.log_requests(|it| it.is_local && it.group == "work.karmada.io");
-    upgrade::record(&engine.client, &tenancy.policies.reserved).await?;
-    record_spread(&engine.client).await?;
-    kogge_controllers::placement::parted::record(&engine.client).await?;
-    Ok(roles::create(&engine.client).await?)
+    upgrade::record(&client, &tenancy.policies.reserved).await?;
+    record_spread(&client).await?;
+    kogge_controllers::placement::parted::record(&client).await?;
+    Ok(roles::create(&client).await?)
 }
 
 fn config(admission: HubAdmission, now: fn() -> Timestamp, audit: Option<Arc<Audit>>) -> Config {

@@ -2,8 +2,10 @@
 //! only its annotation, since `git` runs it after each change.
 
 use kogge_api::{
+    approval::ApprovalKind,
     condition,
     fleet::{Cluster, Federation, Taint},
+    kind::HELM_RELEASE,
     rollout::{API_VERSION, RolloutRequest},
 };
 use kogge_client::Error;
@@ -16,52 +18,65 @@ use kogge_state::{
     HubState, adopt,
     context::Context,
     kinds::{LEAVING, cluster_key, is_cluster},
-    rollouts::is_rollout,
 };
 use serde_json::{Value, json};
 
 use super::{PlanError, reader::Reader};
 use crate::sandbox::{Sandbox, place::Placer};
 
-/// Returns the first object of an approval, if the caller may read all of them.
-pub(super) fn subject<'a>(
-    reader: &Reader,
-    approval: &'a Approval,
-) -> Result<&'a ObjectKey, PlanError> {
-    for key in &approval.objects {
-        if !reader.may("get", key) {
-            return Err(PlanError::Forbidden(format!("you may not get {key}")));
+/// An approval of existing objects of one kind, all of which the caller may read.
+pub(super) struct Accepted {
+    pub kind: ApprovalKind,
+    /// The first object.
+    pub subject: ObjectKey,
+    objects: Vec<ObjectKey>,
+    value: String,
+}
+
+impl Accepted {
+    /// The hub writes the annotation in the copy, so a caller must not be able to choose another one.
+    pub fn of(reader: &Reader, approval: &Approval) -> Result<Self, PlanError> {
+        let Approval { objects, annotation, value } = approval.clone();
+        for key in &objects {
+            if !reader.may("get", key) {
+                return Err(PlanError::Forbidden(format!("you may not get {key}")));
+            }
+            if reader.copy.hub.cache.get(key).is_none() {
+                return Err(PlanError::Invalid(format!("{key} does not exist")));
+            }
         }
-        if reader.copy.hub.cache.get(key).is_none() {
-            return Err(PlanError::Invalid(format!("{key} does not exist")));
-        }
+        let is_alike = |first: &&ObjectKey| objects.iter().all(|it| it.kind == first.kind);
+        // The copy runs no controller of releases.
+        let subject = objects.first().filter(is_alike).filter(|it| !HELM_RELEASE.matches(it));
+        let Some(subject) = subject.cloned() else {
+            return Err(PlanError::Invalid("the request is not an approval".to_owned()));
+        };
+        let kind =
+            ApprovalKind::of(&annotation).filter(|kind| objects.iter().all(|it| kind.fits(it)));
+        let kind = kind.ok_or_else(|| {
+            PlanError::Invalid(format!(
+                "annotation: {annotation:?} is no approval of a {}",
+                subject.kind
+            ))
+        })?;
+        Ok(Self { kind, subject, objects, value })
     }
-    let first = approval.objects.first().filter(|first| {
-        let kind = first.kind.as_str();
-        let is_known = is_cluster(first)
-            || is_rollout(&first.group, kind)
-            || matches!(kind, "Federation" | "Kustomization");
-        is_known
-            && approval.annotation.starts_with("kogge.dev/")
-            && approval.objects.iter().all(|it| it.kind == kind)
-    });
-    first.ok_or_else(|| PlanError::Invalid("the request is not an approval".to_owned()))
 }
 
 pub(super) async fn approve(
     reader: &Reader,
     sandbox: &mut Sandbox,
     placer: &mut Placer,
-    approval: &Approval,
+    approval: &Accepted,
     plan: &mut Plan,
 ) -> Result<(), PlanError> {
-    let subject = subject(reader, approval)?;
+    let subject = &approval.subject;
     let hub = &reader.copy.hub;
-    if is_rollout(&subject.group, &subject.kind) {
+    if matches!(approval.kind, ApprovalKind::Rollout(_)) {
         return Ok(step_rollout(reader, sandbox, subject, approval).await?);
     }
     let mut clusters = Vec::new();
-    if subject.kind == "Federation" {
+    if approval.kind == ApprovalKind::Removal {
         let members = hub.cache.read::<Federation>(subject).unwrap_or_default().status.members;
         for member in members.iter().filter(|it| it.reason == condition::REMOVAL_HELD) {
             let key = cluster_key(&member.name);
@@ -70,7 +85,8 @@ pub(super) async fn approve(
             clusters.push(key.name);
         }
     } else {
-        let patch = json!({"metadata": {"annotations": {&approval.annotation: approval.value}}});
+        let patch =
+            json!({"metadata": {"annotations": {approval.kind.annotation(): approval.value}}});
         for key in &approval.objects {
             sandbox.run(merge(hub, key, &patch)).await?;
             clusters.extend(is_cluster(key).then(|| key.name.clone()));
@@ -107,11 +123,13 @@ async fn step_rollout(
     reader: &Reader,
     sandbox: &mut Sandbox,
     key: &ObjectKey,
-    approval: &Approval,
+    approval: &Accepted,
 ) -> Result<(), Error> {
     let HubState { hub, policies, reports } = reader.live.clone();
     let controller = RolloutController::new(hub, policies, reports);
-    if let Some(mut status) = controller.status_with(key, &approval.annotation, &approval.value) {
+    if let Some(mut status) =
+        controller.status_with(key, approval.kind.annotation(), &approval.value)
+    {
         // A retry gives the newest content a further number, and the copy has no Secrets for that.
         let newest = reader.live.hub.rollouts.get(key).map_or(0, |it| it.status.revision);
         status.revision = status.revision.min(newest);
@@ -120,7 +138,7 @@ async fn step_rollout(
         }
         // An approval is also for the clusters of its stage that wait for their turn.
         let approved = approval.value.split_once('/').map(|(_, stage)| stage);
-        let is_approval = approval.annotation == RolloutRequest::Approve.annotation();
+        let is_approval = approval.kind == ApprovalKind::Rollout(RolloutRequest::Approve);
         for stage in status.stages.iter_mut().filter(|it| is_approval && approved == Some(&it.name))
         {
             stage.waiting.clear();

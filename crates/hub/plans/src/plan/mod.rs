@@ -125,7 +125,7 @@ async fn run(
         Request::Approval(it)
             if it.annotation == APPROVE_DELETIONS && it.objects.iter().all(is_cluster) =>
         {
-            let name = &approval::subject(&reader, &it)?.name;
+            let name = &approval::Accepted::of(&reader, &it)?.subject.name;
             let works = vec![(name.clone(), live.hub.works.of_cluster(name))];
             live::describe(&reader, &runtime, works, &mut plan).await;
             // The agent makes all other changes without an approval.
@@ -136,6 +136,7 @@ async fn run(
             return Ok(plan);
         }
         Request::Approval(it) => {
+            let it = approval::Accepted::of(&reader, &it)?;
             approval::approve(&reader, &mut sandbox, &mut placer, &it, &mut plan).await?;
         }
         Request::Loss(_) | Request::Drain(_) | Request::Resilience | Request::Switch(_) => {}

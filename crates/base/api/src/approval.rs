@@ -1,0 +1,55 @@
+//! The approvals that a person can give. On-call duty may write them, and a plan previews them.
+
+use kogge_model::{
+    ObjectKey,
+    well_known::{APPROVE_DELETIONS, APPROVE_FAILOVER},
+};
+
+use crate::{
+    Kind,
+    kind::{CLUSTER, CLUSTER_ROLLOUT, FEDERATION, HELM_RELEASE, KUSTOMIZATION, ROLLOUT},
+    rollout::RolloutRequest,
+};
+
+/// The annotation that approves the removal of a large part of the fleet at once.
+pub const APPROVE_REMOVAL: &str = "kogge.dev/approve-removal";
+
+/// Each kind of approval is an annotation of the object that waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ApprovalKind {
+    Deletions,
+    Failover,
+    /// The removal of clusters from a Federation.
+    Removal,
+    Rollout(RolloutRequest),
+}
+
+impl ApprovalKind {
+    /// `None` for any other annotation.
+    pub fn of(annotation: &str) -> Option<Self> {
+        let of_rollouts = RolloutRequest::ALL.map(Self::Rollout);
+        let mut all =
+            [Self::Deletions, Self::Failover, Self::Removal].into_iter().chain(of_rollouts);
+        all.find(|it| it.annotation() == annotation)
+    }
+
+    pub fn annotation(self) -> &'static str {
+        match self {
+            Self::Deletions => APPROVE_DELETIONS,
+            Self::Failover => APPROVE_FAILOVER,
+            Self::Removal => APPROVE_REMOVAL,
+            Self::Rollout(request) => request.annotation(),
+        }
+    }
+
+    /// Whether an object of this kind can wait for the approval.
+    pub fn fits(self, key: &ObjectKey) -> bool {
+        let kinds: &[Kind] = match self {
+            Self::Deletions => &[CLUSTER, HELM_RELEASE, KUSTOMIZATION],
+            Self::Failover => &[CLUSTER],
+            Self::Removal => &[FEDERATION],
+            Self::Rollout(_) => &[CLUSTER_ROLLOUT, ROLLOUT],
+        };
+        kinds.iter().any(|kind| kind.matches(key))
+    }
+}

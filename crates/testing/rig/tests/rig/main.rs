@@ -10,6 +10,7 @@ mod capacity;
 mod cluster_sets;
 mod control_planes;
 mod dns;
+mod exempt_writes;
 mod flux_on_clusters;
 mod freezes;
 mod gate;

@@ -92,10 +92,8 @@ impl Location {
     }
 
     async fn folders(&self, parent: &str) -> Result<Vec<String>> {
-        let mut names = self.0.store.list(parent).await?.folders;
-        names.retain(|it| is_name(it));
-        names.sort();
-        Ok(names)
+        let names = self.0.store.list(parent).await?.folders;
+        Ok(names.into_iter().filter(|it| is_name(it)).collect())
     }
 
     pub async fn is_complete(&self, backup: &str) -> Result<bool> {

@@ -39,6 +39,12 @@ pub const FULLY_APPLIED: &str = "FullyApplied";
 pub const FAILOVER: &str = "Failover";
 pub const POD_FAILURE: &str = "PodFailure";
 
+// BackupStorageLocations.
+/// The hub has a Backup for each backup in the location.
+pub const LISTED: &str = "Listed";
+/// The Velero of clusters has the key of a location with the hub's own backups.
+pub const KEY_ON_CLUSTERS: &str = "KeyOnClusters";
+
 // Deployments.
 pub const PROGRESSING: &str = "Progressing";
 

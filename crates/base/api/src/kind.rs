@@ -105,6 +105,8 @@ pub const HELM_RELEASE: Kind =
     Kind::namespaced("helm.toolkit.fluxcd.io", "v2", "HelmRelease", "helmreleases");
 
 pub const BACKUP: Kind = Kind::namespaced("velero.io", "v1", "Backup", "backups");
+pub const BACKUP_LOCATION: Kind =
+    Kind::namespaced("velero.io", "v1", "BackupStorageLocation", "backupstoragelocations");
 
 /// An object that does not fit the type of its kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

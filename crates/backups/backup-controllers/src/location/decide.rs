@@ -1,28 +1,57 @@
-//! The status of a location, and the Backups that follow from its files. Pure.
+//! The periods of a location, and the Backups that follow from its files. Pure.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use jiff::Timestamp;
 use kogge_api::{
     reason,
-    velero::{API_VERSION, BACKUP, CRON, LOCATION, VELERO_NAME},
+    velero::{API_VERSION, BACKUP, CRON, VELERO_NAME},
 };
 use kogge_backup::{Backup, GoDuration, Location, data::SavedClaim, names};
 use kogge_model::{
     object,
     well_known::{CLUSTER_LABEL, SYSTEM_NAMESPACE},
 };
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use crate::{
-    effects::{Effect, Target},
-    storage::Failure,
-};
+use crate::effects::{Effect, Target};
 
 /// Velero's default for both periods.
 const DEFAULT_PERIOD: Duration = Duration::from_mins(1);
 const SHORTEST_PERIOD: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(15);
+/// The number of Events about unreadable backups in one listing.
+const MOST_WARNINGS: usize = 10;
+
+/// The fields of a cluster's marker that the hub and its commands read.
+const SPEC_FIELDS: [&str; 12] = [
+    "includedNamespaces",
+    "excludedNamespaces",
+    "includedResources",
+    "excludedResources",
+    "includeClusterResources",
+    "includedClusterScopedResources",
+    "excludedClusterScopedResources",
+    "includedNamespaceScopedResources",
+    "excludedNamespaceScopedResources",
+    "labelSelector",
+    "orLabelSelectors",
+    "ttl",
+];
+const STATUS_FIELDS: [&str; 13] = [
+    "phase",
+    "startTimestamp",
+    "completionTimestamp",
+    "expiration",
+    "validationErrors",
+    "failureReason",
+    "warnings",
+    "errors",
+    "progress",
+    "volumeSnapshotsAttempted",
+    "volumeSnapshotsCompleted",
+    "csiVolumeSnapshotsAttempted",
+    "csiVolumeSnapshotsCompleted",
+];
 
 /// The times between the steps of a location. `None` is never.
 pub(super) struct Periods {
@@ -35,10 +64,16 @@ pub(super) struct Periods {
 pub(super) struct Listing {
     /// All Backups, as they were before the listing.
     pub known: Vec<Backup>,
-    pub folders: BTreeSet<String>,
-    /// The velero-backup.json of each complete backup that has no Backup, or why it is unreadable.
-    pub markers: Vec<(String, Result<Value, String>)>,
+    /// The names of those whose folder exists, or may exist.
+    pub present: BTreeSet<String>,
+    /// The complete backups that have no Backup.
+    pub markers: Vec<Marker>,
+    /// The clusters that may have further backups.
+    pub cut: BTreeSet<String>,
 }
+
+/// The name of a backup on the hub, and its velero-backup.json or why that is unreadable.
+pub(super) type Marker = (String, Result<Value, String>);
 
 pub(super) fn periods(location: Option<&Location>) -> Periods {
     let period = |given: Option<&GoDuration>| {
@@ -48,28 +83,6 @@ pub(super) fn periods(location: Option<&Location>) -> Periods {
     let check = period(location.and_then(|it| it.spec.validation_frequency.as_ref()));
     let listing = period(location.and_then(|it| it.spec.backup_sync_period.as_ref()));
     Periods { check, listing, retry: check.map_or(LONGEST_RETRY, |it| it.min(LONGEST_RETRY)) }
-}
-
-/// Records the result of a check. A change of the phase or of its cause is also an Event.
-pub(super) fn validated(
-    location: &Value,
-    failure: Option<Failure>,
-    was_listed: bool,
-    now: Timestamp,
-) -> Vec<Effect> {
-    let target = Target::of(LOCATION, location);
-    let message = failure.map(|it| it.message);
-    let phase = if message.is_some() { "Unavailable" } else { "Available" };
-    let mut status = json!({"phase": phase, "message": message, "lastValidationTime": now});
-    if was_listed && message.is_none() {
-        status["lastSyncedTime"] = json!(now);
-    }
-    let has_changed = location["status"]["phase"] != phase;
-    let event = has_changed.then(|| match message {
-        Some(message) => target.warn(phase, message),
-        None => target.note(phase, "a backup location is available".to_owned()),
-    });
-    [target.status(status)].into_iter().chain(event).collect()
 }
 
 /// A location that others have created may have credentials that only read, for restores.
@@ -83,26 +96,25 @@ pub(super) fn sync(location: &Target, listing: &Listing, hub_id: &str) -> Vec<Ef
     let is_gone = |backup: &&Backup| {
         backup.spec.storage_location == location.name
             && (backup.status.phase.is_restorable() || backup.is_of_volumes())
-            && !listing.folders.contains(backup.name())
+            && !listing.present.contains(backup.name())
     };
     let gone = listing.known.iter().filter(is_gone);
     let mut effects: Vec<Effect> =
         gone.map(|it| Effect::Delete(Target::new(BACKUP, &it.metadata))).collect();
+    let mut warnings = Vec::new();
     for (name, marker) in &listing.markers {
         match marker.clone().and_then(|it| from_marker(name, &it, &location.name, hub_id)) {
             Ok(backup) => effects.extend(backup.map(Effect::Create)),
-            Err(why) => {
-                effects.push(
-                    location.warn(reason::UNREADABLE_BACKUP, format!("backup {name:?}: {why}")),
-                );
-            }
+            Err(why) => warnings
+                .push(location.warn(reason::UNREADABLE_BACKUP, format!("backup {name:?}: {why}"))),
         }
     }
+    effects.extend(warnings.into_iter().take(MOST_WARNINGS));
     effects
 }
 
 /// Adds the cluster and the volumes to a marker. A cluster has written it, so it keeps no label or
-/// annotation on which the hub acts.
+/// annotation on which the hub acts, and no field that the hub does not read.
 pub(super) fn marker_of_cluster(
     marker: &Value,
     name: &str,
@@ -116,10 +128,15 @@ pub(super) fn marker_of_cluster(
         }
     }
     let saved: Vec<&String> = claims.iter().filter(|it| it.has_data).map(|it| &it.volume).collect();
-    let mut status = marker["status"].as_object().cloned().unwrap_or_default();
+    let mut status = only(&marker["status"], &STATUS_FIELDS);
     status.insert("volumesWithData".to_owned(), json!(saved));
     status.insert("volumesWithoutData".to_owned(), json!(claims.len() - saved.len()));
-    json!({"metadata": {"name": name, "annotations": annotations}, "spec": marker["spec"], "status": status})
+    let spec = only(&marker["spec"], &SPEC_FIELDS);
+    json!({"metadata": {"name": name, "annotations": annotations}, "spec": spec, "status": status})
+}
+
+fn only(part: &Value, fields: &[&str]) -> Map<String, Value> {
+    fields.iter().filter_map(|it| Some(((*it).to_owned(), part.get(it)?.clone()))).collect()
 }
 
 /// `None` while Velero is still working on the backup. The hub would take it for one to run.

@@ -2,11 +2,13 @@
 
 mod decide;
 mod listing;
+mod shared_key;
+mod status;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -25,7 +27,10 @@ use kogge_model::{ObjectKey, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use self::decide::{needs_test_write, periods, sync, validated};
+use self::{
+    decide::{needs_test_write, periods, sync},
+    status::{Visit, validated},
+};
 use super::{
     Backups,
     effects::Target,
@@ -41,7 +46,8 @@ pub(crate) struct LocationController {
 /// The times at which the check and the listing are due. `None` is never.
 #[derive(Clone)]
 struct Timers {
-    /// The uid, the spec and the revisions of the Secrets. A change makes both steps due.
+    /// The uid, the spec, the revisions of the Secrets, and whether clusters have the key. A change makes
+    /// both steps due.
     inputs: Value,
     check: Option<Instant>,
     listing: Option<Instant>,
@@ -55,11 +61,15 @@ impl Controller for LocationController {
         if objects::is_own(key, LOCATION) {
             return vec![key.clone()];
         }
-        if key.kind != "Secret" || key.namespace != SYSTEM_NAMESPACE {
+        let is_of_velero = shared_key::is_input(key) && !change.is_status_only();
+        if !is_of_velero && (key.kind != "Secret" || key.namespace != SYSTEM_NAMESPACE) {
             return Vec::new();
         }
         let locations = objects::values(&self.backups.hub.cache, LOCATION, "");
-        locations.filter(|it| secrets_of(it).contains(key)).map(|it| ObjectKey::of(&it)).collect()
+        locations
+            .filter(|it| is_of_velero || secrets_of(it).contains(key))
+            .map(|it| ObjectKey::of(&it))
+            .collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
@@ -68,7 +78,8 @@ impl Controller for LocationController {
             return Ok(None);
         };
         let target = Target::of(LOCATION, &object);
-        let mut timers = self.timers(key, &object);
+        let is_key_on_clusters = shared_key::is_on_clusters(&self.backups.hub.cache, &object);
+        let mut timers = self.timers(key, &object, is_key_on_clusters);
         let periods = periods(Location::from_value(&object).ok().as_ref());
         let is_due = |time: Option<Instant>| time.is_some_and(|it| it <= Instant::now());
         let after = |period: Option<Duration>| Instant::now().checked_add(period?);
@@ -79,8 +90,8 @@ impl Controller for LocationController {
             if is_due(timers.listing) {
                 timers.listing = if result.is_ok() { after(periods.listing) } else { timers.check };
             }
-            let failure = result.err();
-            self.backups.apply(validated(&object, failure, is_listing, self.backups.now())).await?;
+            let visit = Visit { result, is_key_on_clusters };
+            self.backups.apply(validated(&object, visit, self.backups.now())).await?;
         }
         let next = [timers.check, timers.listing].into_iter().flatten().min();
         locks::lock(&self.timers).insert(key.clone(), timers);
@@ -93,22 +104,24 @@ impl LocationController {
         Self { backups, timers: Mutex::default() }
     }
 
-    fn timers(&self, key: &ObjectKey, location: &Value) -> Timers {
+    fn timers(&self, key: &ObjectKey, location: &Value, is_key_on_clusters: bool) -> Timers {
         let secrets =
             secrets_of(location).map(|it| Some(self.backups.hub.cache.get(&it)?.revision));
-        let inputs = json!([location["metadata"]["uid"], location["spec"], secrets]);
+        let inputs =
+            json!([location["metadata"]["uid"], location["spec"], secrets, is_key_on_clusters]);
         let known = locks::lock(&self.timers).get(key).filter(|it| it.inputs == inputs).cloned();
         let now = Some(Instant::now());
         known.unwrap_or(Timers { inputs, check: now, listing: now })
     }
 
-    /// Checks a location. With `is_listing`, also creates and deletes its Backups.
+    /// Checks a location. With `is_listing`, also creates and deletes its Backups, and returns the
+    /// clusters of which it lacks some.
     async fn visit(
         &self,
         target: &Target,
         stored: &Value,
         is_listing: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<Option<BTreeSet<String>>, Failure> {
         let hub = &self.backups.hub;
         let location = self.backups.open(&target.name).await?;
         let is_per_cluster = object::annotation(stored, PREFIX_PER_CLUSTER) == Some("true");
@@ -121,16 +134,17 @@ impl LocationController {
             location.test_write().await?;
         }
         if !is_listing {
-            return Ok(());
+            return Ok(None);
         }
-        let listing =
-            listing::read(&location, is_per_cluster, objects::backups(&hub.cache, "")).await?;
+        let members = is_per_cluster.then(|| self.backups.clusters.names());
+        let known = objects::backups(&hub.cache, "");
+        let listing = listing::read(&location, &target.name, members, known).await?;
         for effect in sync(target, &listing, &hub.server.store().id().to_string()) {
             // One backup with invalid metadata must not hide the others.
             if let Err(error) = self.backups.apply(vec![effect]).await {
                 self.backups.record(target, true, reason::UNREADABLE_BACKUP, error.chain());
             }
         }
-        Ok(())
+        Ok(Some(listing.cut))
     }
 }

@@ -2,7 +2,10 @@ use kogge_api::velero::LOCATION;
 use kogge_backup::names;
 use serde_json::{Value, json};
 
-use super::decide::{Listing, sync};
+use super::{
+    decide::{Listing, sync},
+    listing,
+};
 use crate::{
     effects::{Effect, Target},
     fixtures::{backup, object, summary},
@@ -25,8 +28,12 @@ fn only_complete_backups_of_this_location_lose_their_object() {
             .map(|phase| backup(&phase.to_lowercase(), phase, &json!({})));
     known[4].metadata.name = "there".into();
     known[5].spec.storage_location = "other".into();
-    let listing =
-        Listing { known: known.into(), folders: ["there".into()].into(), markers: vec![] };
+    let listing = Listing {
+        known: known.into(),
+        present: ["there".into()].into(),
+        markers: vec![],
+        cut: [].into(),
+    };
     assert_eq!(summary(&effects(&listing)), ["delete completed", "delete partiallyfailed"]);
 }
 
@@ -39,7 +46,7 @@ fn finished_backups_get_an_object_and_those_of_others_a_mark() {
         marker("busy", "InProgress", None),
         ("torn".to_owned(), Err("not JSON".to_owned())),
     ];
-    let effects = effects(&Listing { known: vec![], folders: [].into(), markers });
+    let effects = effects(&Listing { known: vec![], present: [].into(), markers, cut: [].into() });
     let want = ["create own", "create hub", "create velero", "backup \"torn\": not JSON"];
     assert_eq!(summary(&effects), want);
     for (effect, is_foreign) in effects.iter().zip([false, true, true]) {
@@ -48,4 +55,30 @@ fn finished_backups_get_an_object_and_those_of_others_a_mark() {
         assert_eq!(it["metadata"]["namespace"], "kogge-system");
         assert_eq!(it["spec"]["storageLocation"], "s3");
     }
+}
+
+#[tokio::test]
+async fn large_markers_and_folders_of_strangers_cost_a_member_nothing() {
+    let vault = tempfile::tempdir().unwrap();
+    let write = |cluster: &str, name: &str, namespaces: Value| {
+        let folder = vault.path().join(cluster).join("backups").join(name);
+        std::fs::create_dir_all(&folder).unwrap();
+        let marker = json!({"kind": "Backup", "spec": {"includedNamespaces": namespaces}});
+        std::fs::write(folder.join("velero-backup.json"), marker.to_string()).unwrap();
+    };
+    for number in 0..10 {
+        write("large", &format!("a-{number}"), json!(["x".repeat(1 << 20)]));
+    }
+    write("many-values", "a", json!(vec![0; 100_001]));
+    for number in 100..201 {
+        write(&format!("former-{number}"), "a", json!([]));
+    }
+    write("quiet", "a", json!([]));
+    let location = kogge_bucket::Location::from_url(vault.path().to_str().unwrap()).unwrap();
+    let members = ["large", "many-values", "quiet"].map(str::to_owned).into();
+    let listing = listing::read(&location, "s3", Some(members), vec![]).await.unwrap();
+    assert_eq!(Vec::from_iter(&listing.cut), ["former-200", "large", "many-values"]);
+    let has = |name: &str| listing.markers.iter().any(|(it, marker)| it == name && marker.is_ok());
+    assert!(has("volumes-a.quiet") && has("volumes-a.former-199"));
+    assert!(has("volumes-a-3.large") && !has("volumes-a-2.large"));
 }

@@ -1,15 +1,18 @@
 //! The PVCs of a backup of Velero, from its file `volumeinfo`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use kogge_model::{
     object::{label, text, uid},
     well_known::RESTORE_NAME_LABEL,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::Value;
 
 const WORD: &str = "volumes";
+
+/// The names of more volumes would not fit into a Backup.
+const MOST_CLAIMS: usize = 50_000;
 
 /// The label of a PodVolumeRestore with the uid of the PVC that it fills.
 const CLAIM_UID: &str = "velero.io/pvc-uid";
@@ -56,11 +59,18 @@ struct PodVolumeInfo {
 
 /// Returns each PVC once. The file has an entry for each pod that mounts it.
 pub fn saved_claims(volume_info: &[u8]) -> Result<Vec<SavedClaim>, serde_json::Error> {
-    let entries: Option<Vec<VolumeInfo>> = serde_json::from_slice(volume_info)?;
-    let mut all = BTreeMap::new();
-    for entry in entries.into_iter().flatten().filter(|it| !it.pvc_name.is_empty()) {
+    let claims: Option<Claims> = serde_json::from_slice(volume_info)?;
+    Ok(claims.unwrap_or_default().0.into_values().collect())
+}
+
+/// The PVCs by namespace and name. A cluster writes the list, so its entries are read one by one.
+#[derive(Default)]
+struct Claims(BTreeMap<(String, String), SavedClaim>);
+
+impl Claims {
+    fn add(&mut self, entry: VolumeInfo) {
         let key = (entry.pvc_namespace.clone(), entry.pvc_name.clone());
-        let claim = all.entry(key).or_insert(SavedClaim {
+        let claim = self.0.entry(key).or_insert(SavedClaim {
             namespace: entry.pvc_namespace,
             name: entry.pvc_name,
             volume: entry.pv_name,
@@ -72,7 +82,32 @@ pub fn saved_claims(volume_info: &[u8]) -> Result<Vec<SavedClaim>, serde_json::E
             claim.has_files |= !entry.pvb_info.snapshot_handle.is_empty();
         }
     }
-    Ok(all.into_values().collect())
+}
+
+impl<'de> Deserialize<'de> for Claims {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Self::default())
+    }
+}
+
+impl<'de> de::Visitor<'de> for Claims {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of volumes")
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(mut self, mut entries: A) -> Result<Self, A::Error> {
+        while let Some(entry) = entries.next_element::<VolumeInfo>()? {
+            if !entry.pvc_name.is_empty() {
+                self.add(entry);
+            }
+            if self.0.len() > MOST_CLAIMS {
+                return Err(de::Error::custom(format!("it has more than {MOST_CLAIMS} PVCs")));
+            }
+        }
+        Ok(self)
+    }
 }
 
 impl SavedClaim {
@@ -99,8 +134,8 @@ impl SavedClaim {
     }
 }
 
-impl std::fmt::Display for SavedClaim {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Display for SavedClaim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.namespace, self.name)
     }
 }

@@ -1,9 +1,10 @@
 //! The data of volumes, which Velero copies on each cluster.
 //!
 //! `copies` reads which data a backup has, and judges a restore of it. `obstacles` finds the objects
-//! that would keep Velero from filling a PVC.
+//! that would keep Velero from filling a PVC. `keys` compares the keys of buckets.
 
 mod copies;
+pub mod keys;
 mod obstacles;
 #[cfg(test)]
 mod tests;

@@ -23,6 +23,9 @@ fn one_finished_copy_saves_a_claim() {
     let found: Vec<_> = claims().iter().map(|it| format!("{it} {}", it.has_data)).collect();
     assert_eq!(found, ["a/data-db-0 true", "a/idle false"]);
     assert_eq!(saved_claims(b"null").unwrap(), []);
+    let endless: Vec<String> = (0..50_001).map(|it| format!(r#"{{"pvcName":"{it}"}}"#)).collect();
+    let refusal = saved_claims(format!("[{}]", endless.join(",")).as_bytes()).unwrap_err();
+    assert!(refusal.to_string().contains("more than 50000 PVCs"), "{refusal}");
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! The kind BackupStorageLocation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use kogge_api::Condition;
 use serde::{Deserialize, Serialize};
 
 use super::{GoDuration, Kind, Object, time::seconds};
@@ -60,6 +61,10 @@ go_struct! {
         #[serde(serialize_with = "seconds")]
         pub last_validation_time: Option<Timestamp>,
         pub message: String,
+        /// Velero has neither this field nor the next.
+        pub conditions: Vec<Condition>,
+        /// The clusters of which the hub lists only some backups. Ask `budget::is_unknown` about one.
+        pub unlisted_clusters: BTreeSet<String>,
     }
 }
 

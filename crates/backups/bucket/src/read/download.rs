@@ -62,13 +62,17 @@ impl Download {
     }
 
     pub async fn gunzip(self) -> Result<Vec<u8>> {
-        self.read(|plain| {
+        self.gunzip_within(LARGEST_FILE).await
+    }
+
+    pub async fn gunzip_within(self, most_bytes: u64) -> Result<Vec<u8>> {
+        self.read(move |plain| {
             let name = plain.name.clone();
             let mut bytes = Vec::new();
-            let mut limited = MultiGzDecoder::new(plain).take(LARGEST_FILE + 1);
+            let mut limited = MultiGzDecoder::new(plain).take(most_bytes + 1);
             limited.read_to_end(&mut bytes).map_err(|it| explain(&name, it))?;
             if limited.limit() == 0 {
-                let reason = format!("it unpacks to more than {} MiB", LARGEST_FILE >> 20);
+                let reason = format!("it unpacks to more than {} MiB", most_bytes >> 20);
                 return Err(Error::too_large(name, reason));
             }
             Ok(bytes)

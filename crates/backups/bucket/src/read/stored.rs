@@ -18,6 +18,11 @@ use crate::{
     layout::{AGE, File, MARKER, check_name},
 };
 
+/// Parsed JSON takes up to a hundred times its size, so a marker also has a limit in values.
+const MOST_MARKER_VALUES: usize = 100_000;
+/// The largest list of volumes when it is unpacked. An entry has about 1 KiB.
+const LARGEST_VOLUME_LIST: u64 = 32 << 20;
+
 #[derive(Clone)]
 pub struct Stored {
     files: Arc<dyn Files>,
@@ -33,6 +38,10 @@ impl Stored {
     pub async fn open(files: Arc<dyn Files>, name: &str, keys: Keys) -> Result<Self> {
         check_name(name)?;
         let marker = read_marker(&*files).await?.ok_or_else(|| Error::NotFound(name.to_owned()))?;
+        if marker.iter().filter(|it| b"{[,".contains(it)).count() > MOST_MARKER_VALUES {
+            let reason = format!("it has more than {MOST_MARKER_VALUES} values");
+            return Err(Error::too_large(format!("{MARKER} of {name}"), reason));
+        }
         let damaged = |reason| Error::damaged(format!("{MARKER} of {name}"), reason);
         let marker = (serde_json::from_slice::<Value>(&marker).ok())
             .filter(|it| it["kind"] == "Backup")
@@ -84,8 +93,8 @@ impl Stored {
 
     /// The bound PVCs of a backup of Velero.
     pub async fn claims(&self) -> Result<Vec<SavedClaim>> {
-        let Some(file) = self.read(File::VolumeInfo).await? else { return Ok(Vec::new()) };
-        saved_claims(&file)
+        let Some(file) = self.download(File::VolumeInfo).await? else { return Ok(Vec::new()) };
+        saved_claims(&file.gunzip_within(LARGEST_VOLUME_LIST).await?)
             .map_err(|it| Error::damaged(self.file_name(File::VolumeInfo), it.to_string()))
     }
 

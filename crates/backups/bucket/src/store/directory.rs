@@ -58,7 +58,7 @@ impl Directory {
 #[async_trait]
 impl Store for Directory {
     async fn list(&self, folder: &str) -> Result<Listing> {
-        self.run("list", folder, list).await
+        self.run("list", folder, list).await?
     }
 
     async fn get(&self, key: &str) -> Result<Option<Chunks>> {
@@ -137,18 +137,18 @@ impl Upload for PartFile {
     }
 }
 
-fn list(folder: &Path) -> io::Result<Listing> {
+/// The inner error is that of a folder with too many entries.
+fn list(folder: &Path) -> io::Result<Result<Listing>> {
     let mut listing = Listing::default();
     for entry in if_found(fs::read_dir(folder))?.into_iter().flatten() {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        match if_found(entry.metadata())? {
-            Some(it) if it.is_dir() => listing.folders.push(name),
-            Some(it) => listing.files.extend([(name, it.len())]),
-            None => {}
+        let Some(metadata) = if_found(entry.metadata())? else { continue };
+        if let Err(error) = listing.add(name, (!metadata.is_dir()).then_some(metadata.len())) {
+            return Ok(Err(error));
         }
     }
-    Ok(listing)
+    Ok(Ok(listing))
 }
 
 fn chunks(file: fs::File, path: PathBuf) -> Chunks {

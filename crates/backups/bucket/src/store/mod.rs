@@ -8,7 +8,7 @@ mod directory;
 mod remote;
 mod sign_in;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -20,7 +20,12 @@ pub(crate) use self::{
     remote::{Remote, Server},
     sign_in::SignIn,
 };
-use crate::error::Result;
+use crate::error::{Error, Result};
+
+/// The memory for the names in one folder. That is about 100,000 backups.
+const LARGEST_LISTING: usize = 16 << 20;
+/// The memory of an entry beside its name.
+const ENTRY_BYTES: usize = 128;
 
 /// The bytes of a file.
 pub type Chunks = BoxStream<'static, Result<Bytes>>;
@@ -28,9 +33,25 @@ pub type Chunks = BoxStream<'static, Result<Bytes>>;
 /// The direct children of a folder.
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
-    pub folders: Vec<String>,
+    pub folders: BTreeSet<String>,
     /// Sizes by name.
     pub files: BTreeMap<String, u64>,
+    bytes: usize,
+}
+
+impl Listing {
+    /// Adds a file with its size, or a folder. Fails if the listing gets too large.
+    fn add(&mut self, name: String, size: Option<u64>) -> Result<()> {
+        self.bytes += name.len() + ENTRY_BYTES;
+        if self.bytes > LARGEST_LISTING {
+            return Err(Error::too_large("a folder", "it has too many entries to list"));
+        }
+        match size {
+            Some(size) => _ = self.files.insert(name, size),
+            None => _ = self.folders.insert(name),
+        }
+        Ok(())
+    }
 }
 
 #[async_trait]

@@ -9,6 +9,7 @@ use kogge_identity::cause;
 use object_store::{
     Error::{AlreadyExists, NotFound},
     ObjectStore, ObjectStoreExt as _, PutMode, PutMultipartOptions, PutOptions, TagSet,
+    list::{PaginatedListOptions, PaginatedListStore},
     multipart::{MultipartStore, PartId},
     path::Path,
 };
@@ -19,9 +20,9 @@ use crate::{
     layout::UPLOAD_NOTE,
 };
 
-pub(crate) trait Client: ObjectStore + MultipartStore {}
+pub(crate) trait Client: ObjectStore + MultipartStore + PaginatedListStore {}
 
-impl<T: ObjectStore + MultipartStore> Client for T {}
+impl<T: ObjectStore + MultipartStore + PaginatedListStore> Client for T {}
 
 pub(crate) enum Server {
     S3(Box<Connection>),
@@ -105,12 +106,25 @@ impl Remote {
 impl Store for Remote {
     async fn list(&self, folder: &str) -> Result<Listing> {
         let path = self.path(folder)?;
-        let listed = self.server.client().await?.list_with_delimiter(Some(&path)).await;
-        let listed = listed.map_err(|it| self.failed("list", &path, &it))?;
+        let prefix = (!path.as_ref().is_empty()).then(|| format!("{path}/"));
         let name = |it: &Path| it.filename().filter(|_| *it != path).map(str::to_owned);
-        let files = listed.objects.iter().filter_map(|it| Some((name(&it.location)?, it.size)));
-        let folders = listed.common_prefixes.iter().filter_map(name).collect();
-        Ok(Listing { folders, files: files.collect() })
+        let mut listing = Listing::default();
+        let mut page_token = None;
+        loop {
+            let delimiter = Some("/".into());
+            let options = PaginatedListOptions { delimiter, page_token, ..Default::default() };
+            let page = self.server.client().await?.list_paginated(prefix.as_deref(), options).await;
+            let page = page.map_err(|it| self.failed("list", &path, &it))?;
+            let files = page.result.objects.iter().map(|it| (&it.location, Some(it.size)));
+            let folders = page.result.common_prefixes.iter().map(|it| (it, None));
+            for (child, size) in files.chain(folders) {
+                name(child).map_or(Ok(()), |name| listing.add(name, size))?;
+            }
+            page_token = page.page_token.filter(|it| !it.is_empty());
+            if page_token.is_none() {
+                return Ok(listing);
+            }
+        }
     }
 
     async fn get(&self, key: &str) -> Result<Option<Chunks>> {

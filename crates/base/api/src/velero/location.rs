@@ -2,8 +2,9 @@
 
 use super::LOCATION;
 use crate::{
+    condition::conditions,
     row::{Column, Row},
-    schema::{Schema, boolean, map, object, one_of, text, time},
+    schema::{Schema, boolean, list, map, object, one_of, text, time},
 };
 
 pub(super) fn row() -> Row {
@@ -65,6 +66,11 @@ fn status() -> Schema {
             ("message", text("Cause of the phase Unavailable.")),
             ("lastValidationTime", time("Time of the last check.")),
             ("lastSyncedTime", time("Time of the last listing of backups.")),
+            ("conditions", conditions()),
+            (
+                "unlistedClusters",
+                list("Clusters of which the hub lists only some backups.", text("Name.")),
+            ),
         ],
     )
 }

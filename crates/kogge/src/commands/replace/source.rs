@@ -5,14 +5,17 @@ use kogge_api::{
     kind::{BINDING, HELM_RELEASE, KUSTOMIZATION},
     work::ResourceBinding,
 };
-use kogge_backup::{Backup, BackupSpec, newest_first};
-use kogge_model::{ObjectKey, command, glob, object, text::ago, well_known::CLUSTER_LABEL};
+use kogge_backup::{Backup, BackupSpec, Location, newest_first};
+use kogge_model::{ObjectKey, budget, command, glob, object, text::ago, well_known::CLUSTER_LABEL};
 use kogge_sync::inventory::Id;
 
 use crate::{
     clock,
     commands::{
-        backup::{access::hub::Hub, volumes::EXCLUDED},
+        backup::{
+            access::hub::{Hub, Kind},
+            volumes::EXCLUDED,
+        },
         restore::data::Job,
     },
     kinds::readable,
@@ -24,6 +27,9 @@ pub async fn choose(hub: &Hub, cluster: &str, named: Option<String>) -> anyhow::
         it.source().cluster() == Some(cluster) && !it.status.volumes_with_data.is_empty()
     });
     let list = command!("kogge backup list --cluster {}", cluster);
+    if named.is_none() {
+        refuse_unlisted(hub, cluster, &list.to_string()).await?;
+    }
     let backup = match (named, all.iter().find(|it| it.is_good() && is_whole(&it.spec))) {
         (Some(name), _) => hub.backup(&name).await?,
         (None, Some(newest)) => newest.clone(),
@@ -46,6 +52,20 @@ pub async fn choose(hub: &Hub, cluster: &str, named: Option<String>) -> anyhow::
         );
     }
     Ok(backup)
+}
+
+/// Fails if the hub lacks some backups of a cluster, since one of them may be the newest.
+async fn refuse_unlisted(hub: &Hub, cluster: &str, list: &str) -> anyhow::Result<()> {
+    for location in hub.list(Kind::Location, "").await? {
+        let status = Location::from_value(&location)?.status;
+        ensure!(
+            !budget::is_unknown(&status.unlisted_clusters, cluster),
+            "location {} has more or larger backups of {cluster} than the hub lists, so the newest listed one \
+             may not be the newest; delete old ones from the bucket, or choose one with --backup, from: {list}",
+            object::name(&location)
+        );
+    }
+    Ok(())
 }
 
 /// Whether a backup has all that the Schedule saves. Velero itself excludes some kinds of snapshots.

@@ -8,7 +8,8 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kogge_api::velero::PREFIX_PER_CLUSTER;
+use kogge_api::{Condition, condition::KEY_ON_CLUSTERS, velero::PREFIX_PER_CLUSTER};
+use kogge_backup::Location;
 use kogge_model::{command, object, terminal::printable, text::Table};
 use serde_json::{Value, json};
 
@@ -179,11 +180,19 @@ fn table(locations: &[Value]) -> String {
             spec["accessMode"].as_str().unwrap_or("ReadWrite"),
             yes(is_encrypted(spec)),
             yes(spec["default"] == true),
-            object::text(it, "/status/message"),
+            &problem(it),
         ];
         rows.push(cells.map(printable).to_vec());
     }
     Table::KUBECTL.format(&rows)
+}
+
+fn problem(location: &Value) -> String {
+    let status = Location::from_value(location).map(|it| it.status).unwrap_or_default();
+    let is_fault = |it: &Condition| it.is_true() == (it.kind == KEY_ON_CLUSTERS);
+    let faults = status.conditions.into_iter().filter(is_fault).map(|it| it.message);
+    let cause = object::text(location, "/status/message").to_owned();
+    [cause].into_iter().chain(faults).filter(|it| !it.is_empty()).collect::<Vec<_>>().join("; ")
 }
 
 fn keygen(file: &Path, out: &mut dyn Write) -> anyhow::Result<()> {

@@ -227,3 +227,50 @@ fn replace_refuses_a_ready_cluster_and_pauses_before_the_new_one_joins() {
     );
     hub.kogge(format!("{replace} --accept-empty-volumes")).fails("is member1 already");
 }
+
+/// Writes a completed backup of a cluster's Velero, with fields that the hub does not read.
+fn write_marker(vault: &TempDir, cluster: &str, number: u32, padding: usize) {
+    let name = format!("{cluster}-volumes-{}", 20_300_101_000_000 + u64::from(number));
+    let folder = vault.path().join(cluster).join("backups").join(&name);
+    fs::create_dir_all(&folder).unwrap();
+    let mut marker =
+        of_velero("Backup", &name, &json!({"hooks": {"padding": "x".repeat(padding)}}));
+    marker["status"] = json!({"phase": "Completed", "padding": "x".repeat(padding)});
+    fs::write(folder.join("velero-backup.json"), marker.to_string()).unwrap();
+}
+
+#[test]
+fn cluster_with_too_many_backups_hides_no_other_and_is_not_replaced_from_an_old_one() {
+    let Some(mut rig) = Rig::up_or_skip(2) else { return };
+    let hub = rig.hub();
+    let vault = add_backup(&rig, "old", 1);
+    for number in 0..1_050 {
+        write_marker(&vault, "member1", number, 1_000);
+    }
+    write_marker(&vault, "member2", 0, 0);
+    write_marker(&vault, "removed", 0, 0);
+    let location = "get backupstoragelocation volumes -n kogge-system -o json";
+    rig.pass_seconds(61);
+    hub.shows("get backups -n kogge-system", "volumes-20300101000000.removed");
+    rig.pass_seconds(61);
+    let names = hub.get("backups -n kogge-system -o name");
+    assert_eq!(names.lines().filter(|it| it.ends_with(".member1")).count(), 1_000);
+    assert!(names.contains("volumes-1.member1") && names.contains("0000.member2"));
+    let newest = hub.get("backup volumes-20300101001049.member1 -n kogge-system -o json");
+    assert!(!newest.contains("padding"), "{newest}");
+    hub.shows(location, "OverLimit");
+    assert!(hub.kogge("backup location list").ok().contains("only some backups of member1"));
+
+    let kubeconfig = rig.cluster("member2").kubeconfig.display().to_string();
+    let replace = format!("replace member1 --timeout 1s --cluster-kubeconfig {kubeconfig}");
+    rig.unjoin("member2");
+    rig.kill_agent("member1");
+    rig.pass_seconds(60);
+    hub.kogge(&replace).fails("may not be the newest");
+
+    for folder in fs::read_dir(vault.path().join("member1/backups")).unwrap().take(100) {
+        fs::remove_dir_all(folder.unwrap().path()).unwrap();
+    }
+    rig.pass_seconds(61);
+    hub.shows(location, "AllListed");
+}

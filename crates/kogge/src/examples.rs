@@ -185,8 +185,8 @@ Examples:
   kogge backup schedule nightly --schedule @daily --keep daily=7,weekly=4 \\
     --to s3://backups/fleet --credentials-file aws.ini --key-file backup.agekey
                                   Encrypted backups in S3, each night
-  kogge backup volumes s3://backups/volumes --region eu-central-1 \\
-    --credentials-file aws.ini --password-file volumes.password
+  kogge backup volumes s3://volumes --credentials-file volumes-reader.ini \\
+    --cluster-credentials keys/ --password-file volumes.password
                                   The data of volumes too, by Velero
   kogge backup drill before-upgrade
                                   Test that a backup restores";

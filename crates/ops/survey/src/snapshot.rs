@@ -144,7 +144,9 @@ struct Reader<'a> {
 impl Reader<'_> {
     async fn list(&self, source: Source<'_>, kind: Kind) -> Result<Vec<Packed>, Failure> {
         let namespace = match source {
-            Source::Hub if kind == kind::BACKUP => well_known::SYSTEM_NAMESPACE,
+            Source::Hub if [kind::BACKUP, kind::BACKUP_LOCATION].contains(&kind) => {
+                well_known::SYSTEM_NAMESPACE
+            }
             _ => self.request.namespace.as_deref().unwrap_or_default(),
         };
         list(self.hub, source, kind, namespace, self.request.timeout).await

@@ -73,6 +73,7 @@ pub const RULES: &[crate::Rule] = &[
     fleet::halted::ROLLOUT_HALTED,
     fleet::halted::REPAIR_PAUSED,
     fleet::halted::AHEAD_OF_HUB,
+    fleet::backups::SHARED_KEY,
     fleet::names::NAME_ASTRAY,
     fleet::objects::DATA_LEFT,
     fleet::objects::DELETION_HANGS,

@@ -106,7 +106,7 @@ fn missing_config_map_is_one_problem() {
       show: kubectl --context eu-1 describe pod/web-7d4-a -n shop
       fix: kubectl --context eu-1 create configmap settings -n shop --from-file=settings/
 
-    1 error, 0 warnings, 0 info in 1 cluster. 55 of 60 rules passed.
+    1 error, 0 warnings, 0 info in 1 cluster. 56 of 61 rules passed.
     ");
 }
 

@@ -10,11 +10,15 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::velero::API_VERSION;
-use kogge_backup::names::{FILESYSTEM, RECIPIENTS};
+use kogge_api::{condition::KEY_ON_CLUSTERS, find_condition, velero::API_VERSION};
+use kogge_backup::{
+    LocationStatus,
+    names::{FILESYSTEM, RECIPIENTS},
+};
 use kogge_bucket::{KEY_SECRET, Recipients, TEST_WRITE};
 use kogge_client::DeleteOptions;
 use kogge_model::{Resource, object, terminal::printable, well_known::SYSTEM_NAMESPACE};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use crate::{
@@ -229,6 +233,10 @@ async fn available(hub: &Hub, name: &str, hint: &str) -> anyhow::Result<()> {
     if status["phase"] != "Available" {
         let message = object::text(&status, "/message");
         bail!("{message}{}", if message.contains("could not write") { ONLY_READS } else { hint });
+    }
+    let conditions = LocationStatus::deserialize(&status)?.conditions;
+    if let Some(shared) = find_condition(&conditions, KEY_ON_CLUSTERS) {
+        eprintln!("warning: {}; give location {name} a key of its own", shared.message);
     }
     Ok(())
 }

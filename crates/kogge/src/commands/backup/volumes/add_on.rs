@@ -8,7 +8,13 @@ use kogge_api::{
     placing,
     velero::{API_VERSION, CRON, LOCATION},
 };
-use kogge_backup::{GoDuration, data::schedule_name};
+use kogge_backup::{
+    GoDuration,
+    data::{
+        keys::{ADD_ON, VALUES},
+        schedule_name,
+    },
+};
 use kogge_model::{
     object::text,
     well_known::{KUBE_SYSTEM, SYSTEM_NAMESPACE},
@@ -17,11 +23,13 @@ use serde_json::{Value, json};
 
 /// The name of the objects on the hub, and of the release. A Velero that a user has installed has another
 /// one, so Helm refuses to take that Velero over and to replace its password.
-pub const NAME: &str = "kogge-velero";
+pub const NAME: &str = ADD_ON;
 /// Velero's namespace on a cluster.
 pub const NAMESPACE: &str = "velero";
 /// The key of the password in the Secret on the hub.
 pub const PASSWORD: &str = "password";
+/// Selects the Secrets with the key of one cluster.
+pub const KEY_LABEL: &str = "app.kubernetes.io/name=kogge-velero-key";
 pub const CHARTS: &str = "https://vmware-tanzu.github.io/helm-charts";
 
 // `cargo xtask judge volumes` runs these versions.
@@ -44,6 +52,7 @@ pub struct AddOn<'a> {
     /// The spec of a location for the prefix that all clusters share.
     pub storage: &'a Value,
     pub has_credentials: bool,
+    pub has_key_per_cluster: bool,
     pub affinity: Value,
     pub cron: &'a str,
     pub ttl: Duration,
@@ -67,6 +76,11 @@ impl AddOn<'_> {
 
     fn release(&self) -> Value {
         let retry = json!({"name": "RetryOnFailure", "retryInterval": "1m"});
+        let mut secrets = vec![json!({"kind": "Secret", "name": NAME})];
+        // Each instance names only its own cluster's Secret, so the hub sends it no other.
+        secrets.extend(
+            self.has_key_per_cluster.then(|| json!({"kind": "Secret", "name": key_name(CLUSTER)})),
+        );
         json!({"apiVersion": HELM_RELEASE.api_version(), "kind": HELM_RELEASE.name,
         "metadata": {"name": NAME, "namespace": SYSTEM_NAMESPACE,
             "annotations": {"kogge.dev/instances": "true"}},
@@ -81,7 +95,7 @@ impl AddOn<'_> {
             "upgrade": {"disableTakeOwnership": true, "strategy": retry},
             "healthCheckExprs": [{"apiVersion": API_VERSION, "kind": LOCATION,
                 "current": "status.phase == 'Available'"}],
-            "valuesFrom": [{"kind": "Secret", "name": NAME}],
+            "valuesFrom": secrets,
             "values": self.values(),
         }})
     }
@@ -148,14 +162,35 @@ pub fn prefix(storage: &Value, cluster: &str) -> String {
         .to_owned()
 }
 
-/// The secret values of the release. The label makes a change of them start an upgrade.
-pub fn secret(password: &str, credentials: Option<&[u8]>) -> Value {
-    let mut values = json!({"repositoryPassword": password});
-    if let Some(file) = credentials {
-        values["credentials"] = json!({"secretContents": {"cloud": String::from_utf8_lossy(file)}});
-    }
+/// The secret values of all clusters.
+pub fn secret(password: &str, credentials: Option<&str>) -> Value {
+    let mut values = credentials.map_or_else(|| json!({}), key_values);
+    values["repositoryPassword"] = password.into();
+    let mut secret = with_values(NAME, &values);
+    secret["data"][PASSWORD] = STANDARD.encode(password).into();
+    secret
+}
+
+/// The secret values of one cluster.
+pub fn key_secret(cluster: &str, credentials: &str) -> Value {
+    let mut secret = with_values(&key_name(cluster), &key_values(credentials));
+    let (label, value) = KEY_LABEL.split_once('=').expect("the selector has a value");
+    secret["metadata"]["labels"][label] = value.into();
+    secret
+}
+
+fn key_name(cluster: &str) -> String {
+    format!("{NAME}-key-{cluster}")
+}
+
+fn key_values(credentials: &str) -> Value {
+    json!({"credentials": {"secretContents": {"cloud": credentials}}})
+}
+
+/// The label makes a change of the values start an upgrade.
+fn with_values(name: &str, values: &Value) -> Value {
     json!({"apiVersion": "v1", "kind": "Secret",
-        "metadata": {"name": NAME, "namespace": SYSTEM_NAMESPACE,
+        "metadata": {"name": name, "namespace": SYSTEM_NAMESPACE,
             "labels": {"reconcile.fluxcd.io/watch": "Enabled"}},
-        "data": {PASSWORD: STANDARD.encode(password), "values.yaml": STANDARD.encode(values.to_string())}})
+        "data": {VALUES: STANDARD.encode(values.to_string())}})
 }

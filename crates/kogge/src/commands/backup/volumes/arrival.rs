@@ -20,10 +20,11 @@ use super::{add_on::NAME, host_paths::Probe};
 /// A value that the chart does not read.
 const MARK: &str = "koggeSettings";
 
-/// Gives the release a value that changes with its spec, its overrides and the stored Secret, and
+/// Gives the release a value that changes with its spec, its overrides and the stored Secrets, and
 /// returns it.
-pub fn mark(release: &mut Value, secret: &Value, overrides: Option<&Value>) -> String {
-    let mut inputs = vec![release["spec"].clone(), object::resource_version(secret).into()];
+pub fn mark(release: &mut Value, secrets: &[Value], overrides: Option<&Value>) -> String {
+    let mut inputs = vec![release["spec"].clone()];
+    inputs.extend(secrets.iter().map(|it| Value::from(object::resource_version(it))));
     inputs.extend(overrides.cloned());
     let mark = canonical::hash(&canonical::bytes(&json!(inputs)));
     release["spec"]["values"][MARK] = mark.as_str().into();

@@ -3,6 +3,7 @@
 mod add_on;
 mod arrival;
 mod host_paths;
+mod keys;
 mod openshift;
 mod password;
 
@@ -10,14 +11,15 @@ use std::{io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_api::{fleet::Cluster, velero::PREFIX_PER_CLUSTER};
+use kogge_backup::data::keys::CREDENTIALS;
 use kogge_client::{Apply, Client};
 use kogge_model::{
     ObjectKey, command, duration::parse_flag, object, well_known::SYSTEM_NAMESPACE, yaml,
 };
 use serde_json::{Value, json};
 
-use self::add_on::AddOn;
 pub use self::add_on::{EXCLUDED, NAME as ADD_ON, NAMESPACE};
+use self::{add_on::AddOn, keys::Keys};
 use super::{
     access::{
         hub::{Hub, Kind},
@@ -40,6 +42,9 @@ const LOCATION: &str = "volumes";
 ///
 /// Each cluster gets its own folder in the bucket. The hub lists these backups beside its own, and `kogge
 /// restore` and `kogge replace` bring the data back. Run the command again to replace all settings.
+///
+/// The admin of a cluster can read its key. So give each cluster a key for only its own folder, with
+/// --cluster-credentials. Otherwise all clusters get --credentials-file.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Place for the data, as s3://BUCKET/PREFIX
@@ -52,6 +57,13 @@ pub struct Args {
     /// also future ones]
     #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',', value_parser = selection::term)]
     cluster: Vec<String>,
+    /// Directory with a file of credentials for each cluster, named like the cluster. --credentials-file
+    /// then stays on the hub, which only reads
+    #[arg(long, value_name = "DIR")]
+    cluster_credentials: Option<PathBuf>,
+    /// Give clusters a key with which their admins can read, change and delete the hub's own backups
+    #[arg(long)]
+    accept_shared_key: bool,
     /// Cron expression in UTC, or @daily or "@every 6h"
     #[arg(long, value_name = "CRON", default_value = "0 3 * * *", value_parser = schedule::plain_cron)]
     schedule: String,
@@ -75,27 +87,19 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
-    let only_s3 =
-        "this command installs only Velero's plugin for S3, so the URL must be s3://BUCKET/PREFIX";
-    ensure!(
-        !args.url.starts_with("gs://"),
-        "{only_s3}; Google Cloud Storage serves S3 with an HMAC key at --s3-url https://storage.googleapis.com"
-    );
-    ensure!(!args.url.starts_with("azure://"), "{only_s3}");
-    ensure!(
-        args.url.starts_with("s3://"),
-        "clusters cannot write to a directory; the URL must be s3://BUCKET/PREFIX"
-    );
+    require_s3(&args.url)?;
     let storage = args.store.spec(&args.url)?;
-    let credentials = args.store.credentials()?;
     let hub = Hub::connect(target).await?;
     let all = ["*".to_owned()];
     let clusters =
         selection::select(&hub.client, if args.cluster.is_empty() { &all } else { &args.cluster })
             .await?;
+    let keys = args.keys(&hub, &storage, &clusters).await?;
+    let has_key_per_cluster = matches!(keys, Keys::ByCluster(_));
     let add_on = AddOn {
         storage: &storage,
-        has_credentials: credentials.is_some(),
+        has_credentials: has_key_per_cluster || keys.shared().is_some(),
+        has_key_per_cluster,
         affinity: affinity(&clusters, &args.cluster),
         cron: &args.schedule,
         ttl: args.ttl,
@@ -121,9 +125,12 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let known = password::find(&hub, file).await?;
     location::write(&hub, &listed, old.as_ref()).await?;
     let password = password::keep(&hub, file, known).await?;
-    let secret = apply(&hub.client, &add_on::secret(&password, credentials.as_deref())).await?;
+    let mut secrets = Vec::new();
+    for secret in keys.secrets().iter().chain([&add_on::secret(&password, keys.shared())]) {
+        secrets.push(apply(&hub.client, secret).await?);
+    }
     let release = objects.last_mut().expect("the add-on has objects");
-    let mark = arrival::mark(release, &secret, overrides.as_ref());
+    let mark = arrival::mark(release, &secrets, overrides.as_ref());
     arrival::warn_of_others(&hub.client, &clusters).await?;
     if overrides.is_none() {
         openshift::remove_overrides(&hub.client).await?;
@@ -131,6 +138,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     for object in &objects {
         apply(&hub.client, object).await?;
     }
+    keys::remove_others(&hub.client, &secrets).await?;
     let why = command!("kogge why helmrelease/{} -n {}", ADD_ON, SYSTEM_NAMESPACE);
     let installed = await_end(args.timeout, async || {
         arrival::pending(&hub.client, &clusters, &mark, &probe).await
@@ -145,7 +153,41 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     )?)
 }
 
+fn require_s3(url: &str) -> anyhow::Result<()> {
+    let only_s3 =
+        "this command installs only Velero's plugin for S3, so the URL must be s3://BUCKET/PREFIX";
+    ensure!(
+        !url.starts_with("gs://"),
+        "{only_s3}; Google Cloud Storage serves S3 with an HMAC key at --s3-url https://storage.googleapis.com"
+    );
+    ensure!(!url.starts_with("azure://"), "{only_s3}");
+    ensure!(
+        url.starts_with("s3://"),
+        "clusters cannot write to a directory; the URL must be s3://BUCKET/PREFIX"
+    );
+    Ok(())
+}
+
 impl Args {
+    /// Reads and checks the keys for the clusters.
+    async fn keys(&self, hub: &Hub, storage: &Value, clusters: &[Cluster]) -> anyhow::Result<Keys> {
+        let file = self.store.credentials()?.map(|it| String::from_utf8_lossy(&it).into_owned());
+        let keys = match &self.cluster_credentials {
+            Some(directory) => Keys::from_directory(directory, clusters)?,
+            None => Keys::Shared(file),
+        };
+        // The user's values win over those of the Secrets.
+        let values = self.values()?;
+        let in_values = values.pointer(CREDENTIALS).and_then(Value::as_str);
+        let in_values = in_values.map(|it| Keys::Shared(Some(it.to_owned())));
+        let files = in_values.as_ref().unwrap_or(&keys).files(clusters);
+        keys::warn_of_sharing(&files);
+        if !self.accept_shared_key {
+            keys::refuse_hubs_key(hub, storage, &files).await?;
+        }
+        Ok(keys)
+    }
+
     fn values(&self) -> anyhow::Result<Value> {
         let Some(file) = &self.values else { return Ok(json!({})) };
         let failed = || format!("could not read --values {}", file.display());

@@ -94,7 +94,19 @@ async fn missing_backup(job: &Job, location: &str) -> anyhow::Result<Option<Stri
     let status =
         get(job, &Kind::Location.resource(), location).await?.unwrap_or_default()["status"].take();
     if status["phase"] == "Unavailable" {
-        return Ok(Some(format!("Velero cannot read the bucket: {}", text(&status, "/message"))));
+        let advice = if location == OWN_LOCATION {
+            String::new()
+        } else {
+            format!(
+                "; the key of {} must be able to read the folder of {}",
+                job.name,
+                job.backup.source().name()
+            )
+        };
+        return Ok(Some(format!(
+            "Velero cannot read the bucket: {}{advice}",
+            text(&status, "/message")
+        )));
     }
     let pending = Some(format!("Velero has not listed backup {name} yet"));
     let Some(backup) = get(job, &Kind::Backup.resource(), name).await? else { return Ok(pending) };

@@ -3,6 +3,7 @@
 mod bucket;
 mod directory;
 mod flags;
+mod volume_keys;
 
 use std::{path::Path, process::Command};
 

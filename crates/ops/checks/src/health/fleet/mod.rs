@@ -1,5 +1,6 @@
 //! Rules for the hub's own objects.
 
+pub mod backups;
 pub mod division;
 pub mod git;
 pub mod halted;

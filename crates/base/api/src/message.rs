@@ -23,7 +23,7 @@ pub struct Details {
     /// Namespace that the wait is about.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// End of the freeze, or start of the next window, that the message names.
+    /// End of the wait, such as that of a freeze, or the time at which a silent cluster counts as dead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
 }

@@ -1,7 +1,7 @@
 //! The subset of JSONPath that printer columns use.
 //!
 //! `.spec.a`, `['a.b']`, `[0]`, `[-1]`, `[*]`, `[?(@.type=="Ready")]`, `\.` in names. An invalid
-//! path matches nothing.
+//! path matches nothing. Unlike in Kubernetes, ` || ` may join the tests of a filter.
 
 use serde_json::Value;
 
@@ -10,8 +10,38 @@ enum Step {
     Field(String),
     Index(i64),
     All,
-    /// Elements with a field (by path) that equals the value, or does not.
-    Where(Vec<String>, bool, Value),
+    /// Elements that pass one of the tests.
+    Where(Vec<Test>),
+}
+
+/// A field (by path) equals the value, or does not.
+#[derive(Clone, Debug, PartialEq)]
+struct Test {
+    path: Vec<String>,
+    equal: bool,
+    wanted: Value,
+}
+
+impl Test {
+    fn parse(text: &str) -> Option<Self> {
+        let (left, right, equal) = match (text.split_once("=="), text.split_once("!=")) {
+            (Some((left, right)), _) => (left, right, true),
+            (None, Some((left, right))) => (left, right, false),
+            (None, None) => return None,
+        };
+        let path = left.trim().strip_prefix('@')?.split('.').filter(|it| !it.is_empty());
+        let right = right.trim();
+        let wanted = match unquoted(right) {
+            Some(text) => text.into(),
+            None => serde_json::from_str(right).ok()?,
+        };
+        Some(Self { path: path.map(str::to_owned).collect(), equal, wanted })
+    }
+
+    fn passes(&self, item: &Value) -> bool {
+        let found = self.path.iter().try_fold(item, |at, step| at.get(step));
+        found.is_some_and(|found| (*found == self.wanted) == self.equal)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,11 +77,8 @@ fn follow<'a>(step: &Step, value: &'a Value) -> Vec<&'a Value> {
             Value::Object(map) => map.values().collect(),
             _ => Vec::new(),
         },
-        Step::Where(path, equal, wanted) => {
-            let picks = |item: &&Value| {
-                let found = path.iter().try_fold(*item, |at, step| at.get(step));
-                found.is_some_and(|found| (found == wanted) == *equal)
-            };
+        Step::Where(tests) => {
+            let picks = |item: &&Value| tests.iter().any(|test| test.passes(item));
             value.as_array().into_iter().flatten().filter(picks).collect()
         }
     }
@@ -118,18 +145,9 @@ fn bracket(text: &str) -> Option<Step> {
         return Some(Step::Field(name.to_owned()));
     }
     if let Some(filter) = text.strip_prefix("?(").and_then(|it| it.strip_suffix(')')) {
-        let (left, right, equal) = match (filter.split_once("=="), filter.split_once("!=")) {
-            (Some((left, right)), _) => (left, right, true),
-            (None, Some((left, right))) => (left, right, false),
-            (None, None) => return None,
-        };
-        let path = left.trim().strip_prefix('@')?.split('.').filter(|it| !it.is_empty());
-        let right = right.trim();
-        let wanted = match unquoted(right) {
-            Some(text) => text.into(),
-            None => serde_json::from_str(right).ok()?,
-        };
-        return Some(Step::Where(path.map(str::to_owned).collect(), equal, wanted));
+        let tests: Option<Vec<Test>> = filter.split(" || ").map(Test::parse).collect();
+        // A quoted value may have these characters too.
+        return tests.or_else(|| Some(vec![Test::parse(filter)?])).map(Step::Where);
     }
     text.parse().ok().map(Step::Index)
 }

@@ -5,6 +5,7 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail, ensure};
+use jiff::Timestamp;
 use kogge_api::{
     Condition, Kind,
     condition::{DEAD, FAILOVER, FAILOVER_HELD, READY},
@@ -16,7 +17,8 @@ use kogge_api::{
 };
 use kogge_client::Client;
 use kogge_model::{
-    text::{Table, count},
+    command,
+    text::{Table, count, human_duration},
     well_known::{APPROVE_FAILOVER, NOT_READY_TAINT, UNREACHABLE_TAINT},
 };
 use kogge_placement::has_movable_pods;
@@ -30,6 +32,7 @@ use super::{
     preview::{self, DryRun},
 };
 use crate::{
+    clock,
     kinds::{readable, served},
     kubeconfig::Target,
     output::Output,
@@ -84,7 +87,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             bindings.extend(list(&client, CLUSTER_BINDING).await?);
             let mut all = stranded_instances(&client, &clusters).await;
             all.extend(moves(&clusters, &bindings));
-            args.output.write(&data(&clusters, &all), &show(&clusters, all), out)?;
+            args.output.write(&data(&clusters, &all), &show(&clusters, all, clock::now()), out)?;
         }
         Command::Approve(args) => {
             let client = args.target.client().await?;
@@ -155,18 +158,23 @@ fn chosen<'a>(clusters: &'a [Cluster], named: &[String]) -> anyhow::Result<Vec<&
 
 /// The rows of [`show`], for programs.
 fn data(clusters: &[Cluster], moves: &[Move]) -> serde_json::Value {
-    let failed = clusters.iter().filter(|it| is_listed(it)).map(cluster_row);
-    let failed = failed.map(|[name, state, since, why]| json!({"name": name, "state": state, "since": since, "why": why}));
-    let moves = moves.iter().map(|Move { object, state, from, to, why, .. }| {
-        json!({"object": object, "state": state, "cluster": from, "to": to, "why": why})
+    let failed = clusters.iter().filter(|it| is_listed(it)).map(|cluster| {
+        let [name, state, since, why] = cluster_row(cluster);
+        json!({"name": name, "state": state, "since": since, "why": why, "deadAt": dead_at(cluster)})
+    });
+    let moves = moves.iter().map(|Move { object, state, from, to, why, until, .. }| {
+        json!({"object": object, "state": state, "cluster": from, "to": to, "why": why, "movesAt": until})
     });
     json!({"clusters": failed.collect::<Vec<_>>(), "workloads": moves.collect::<Vec<_>>()})
 }
 
-fn show(clusters: &[Cluster], moves: Vec<Move>) -> String {
+fn show(clusters: &[Cluster], moves: Vec<Move>, now: Timestamp) -> String {
     let failed: Vec<&Cluster> = clusters.iter().filter(|it| is_listed(it)).collect();
     let mut rows = vec![["CLUSTER", "STATE", "SINCE", "WHY"].map(str::to_owned)];
-    rows.extend(failed.iter().map(|it| cluster_row(it)));
+    rows.extend(failed.iter().map(|cluster| {
+        let [name, state, since, why] = cluster_row(cluster);
+        [name, state, since, countdown("counts as dead", dead_at(cluster), now) + &why]
+    }));
     if failed.is_empty() && moves.is_empty() {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
@@ -174,7 +182,7 @@ fn show(clusters: &[Cluster], moves: Vec<Move>) -> String {
     let (harmless, moves): (Vec<_>, Vec<_>) = moves.into_iter().partition(|it| it.is_harmless);
     if !moves.is_empty() {
         let mut rows = vec![["WORKLOAD", "STATE", "FROM", "TO", "WHY"].map(str::to_owned)];
-        rows.extend(moves.into_iter().map(Move::row));
+        rows.extend(moves.into_iter().map(|it| it.row(now)));
         if !failed.is_empty() {
             text.push('\n');
         }
@@ -187,7 +195,24 @@ fn show(clusters: &[Cluster], moves: Vec<Move>) -> String {
     if clusters.iter().any(is_held) {
         text.push_str("\nWorkloads stay on held clusters. To move them: kogge failover approve\n");
     }
+    if let Some(waiting) = failed.iter().find(|it| dead_at(it).is_some()) {
+        let approve = command!("kogge failover approve {}", waiting.metadata.name);
+        text.push_str(&format!(
+            "\nWorkloads stay until their cluster counts as dead. To move them now: {approve}\n"
+        ));
+    }
     text
+}
+
+/// The time at which the hub declares an unreachable cluster dead.
+fn dead_at(cluster: &Cluster) -> Option<Timestamp> {
+    find_condition(&cluster.status.conditions, DEAD)?.details().until
+}
+
+/// The start of a reason, such as `moves in 4m10s; `. Empty without a time.
+fn countdown(event: &str, at: Option<Timestamp>, now: Timestamp) -> String {
+    let left = at.map(|at| human_duration(at.max(now).duration_since(now)));
+    left.map(|it| format!("{event} in {it}; ")).unwrap_or_default()
 }
 
 /// Returns a condition of a cluster if it is true.
@@ -252,6 +277,8 @@ struct Move {
     /// Its present clusters, once it has left.
     to: Vec<String>,
     why: String,
+    /// The end of its toleration.
+    until: Option<Timestamp>,
     /// It has neither pods nor data, or it runs on all other clusters.
     is_harmless: bool,
     /// It has no ready pod outside of the failed clusters.
@@ -259,13 +286,14 @@ struct Move {
 }
 
 impl Move {
-    fn row(self) -> [String; 5] {
+    fn row(self, now: Timestamp) -> [String; 5] {
         let to = if self.to.is_empty() {
             "-".to_owned()
         } else {
             kogge_model::text::list(&self.to, MOST_NAMED)
         };
-        let why = if self.is_down { format!("it is DOWN; {}", self.why) } else { self.why };
+        let why = countdown("moves", self.until, now) + &self.why;
+        let why = if self.is_down { format!("it is DOWN; {why}") } else { why };
         [self.object, self.state, self.from, to, why]
     }
 }
@@ -293,6 +321,7 @@ async fn stranded_instances(client: &Client, clusters: &[Cluster]) -> Vec<Move> 
             state: "Instance".to_owned(),
             to: Vec::new(),
             why: workload.reason,
+            until: None,
             is_harmless: false,
             is_down: true,
         })
@@ -320,7 +349,7 @@ fn moves(clusters: &[Cluster], bindings: &[ResourceBinding]) -> Vec<Move> {
         // A hub of version 0.4 has only the message.
         let whole = [MoveReport { message: failover.message.clone(), ..MoveReport::default() }];
         let reports = if status.moves.is_empty() { &whole[..] } else { &status.moves };
-        for MoveReport { cluster_name, message, runs_everywhere } in reports {
+        for MoveReport { cluster_name, message, runs_everywhere, until } in reports {
             let from = cluster_name.as_str();
             let present = spec.clusters.iter().filter(|_| !spec.is_placed_on(from));
             let is_down = lacks_pods && failed.contains(&from);
@@ -331,6 +360,7 @@ fn moves(clusters: &[Cluster], bindings: &[ResourceBinding]) -> Vec<Move> {
                 from: from.to_owned(),
                 to: present.map(|it| it.name.clone()).collect(),
                 why: message.clone(),
+                until: *until,
                 is_harmless: !is_workload || !is_down && *runs_everywhere,
             });
         }
@@ -367,7 +397,7 @@ mod tests {
     #[test]
     fn status_lists_failed_clusters_and_moves() {
         let clusters = [cluster("asia", true, true), cluster("eu", true, false)];
-        insta::assert_snapshot!(show(&clusters, moves(&clusters, &[binding()])), @r"
+        insta::assert_snapshot!(show(&clusters, moves(&clusters, &[binding()]), Timestamp::UNIX_EPOCH), @r"
         CLUSTER  STATE  SINCE                 WHY
         asia     held   2026-01-01T00:00:00Z  workloads stay on it: 2 of 3 clusters have failed
         eu       dead   2026-01-01T00:00:00Z  eu was declared dead by a, b, c
@@ -379,7 +409,7 @@ mod tests {
         ");
         let healthy = [cluster("eu", false, false)];
         assert_eq!(
-            show(&healthy, Vec::new()),
+            show(&healthy, Vec::new(), Timestamp::UNIX_EPOCH),
             "0 of 1 clusters have failed, and no workload moves\n"
         );
     }

@@ -249,6 +249,12 @@ pub struct ResourceSummary {
     pub allocated: BTreeMap<String, String>,
 }
 
+/// The type of a condition that holds the cluster, or `Dead` for the three reasons of a death.
+const NOTE: &str = concat!(
+    r#".status.conditions[?(@.reason=="WaitsForState" || @.reason=="DeclaredByObservers""#,
+    r#" || @.reason=="UnreachableTooLong" || @.reason=="DeclaredByAdministrator")].type"#
+);
+
 pub(super) fn row() -> Row {
     let about = "A member cluster of the fleet.";
     Row {
@@ -259,7 +265,7 @@ pub(super) fn row() -> Row {
             Column::ready(),
             Column::age(),
             // Last, so that the other columns keep their positions.
-            Column::text("Note", r#".status.conditions[?(@.reason=="WaitsForState")].type"#),
+            Column::text("Note", NOTE),
             Column::text("Maintenance", r#".status.conditions[?(@.type=="Maintenance")].reason"#),
             Column::text("Region", ".spec.region").wide(),
             Column::text("Zones", ".spec.zones").wide(),

@@ -329,6 +329,9 @@ pub struct MoveReport {
     pub message: String,
     /// Whether the object already runs on every other cluster that its policy allows.
     pub runs_everywhere: bool,
+    /// End of the toleration that keeps the object on the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<Timestamp>,
 }
 
 /// A propagation policy.

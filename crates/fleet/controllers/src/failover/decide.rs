@@ -197,6 +197,16 @@ fn dead(
 ) -> Option<Condition> {
     let name = &cluster.metadata.name;
     let before = find_condition(&cluster.status.conditions, condition::DEAD);
+    // `never` is beyond the range of a time.
+    let dead_at =
+        assessment.dead_at.and_then(|at| Timestamp::from_second(at.div_euclid(1_000)).ok());
+    let with_deadline = |text: String| {
+        let mut message = Message::from(text);
+        if dead_at.is_some() {
+            message.details_mut().until = dead_at;
+        }
+        message
+    };
     Some(match (&assessment.health, peers) {
         (ClusterHealth::Dead { by, .. }, _) => {
             let reason = match by {
@@ -218,7 +228,7 @@ fn dead(
                 "no agent serves {name}, but its API server answers these members: {}",
                 seen_by.join(", ")
             );
-            Condition::new(condition::DEAD, False, reason::SEEN_BY_OTHERS, message)
+            Condition::new(condition::DEAD, False, reason::SEEN_BY_OTHERS, with_deadline(message))
         }
         (ClusterHealth::NotReady, _) if lacks_only_control_plane(cluster) => {
             let cause = format!(
@@ -231,10 +241,9 @@ fn dead(
         }
         (ClusterHealth::Unknown, _) => return None,
         (ClusterHealth::Unreachable { .. }, _) => {
-            before?;
             let message =
                 format!("the hub does not reach {name}, but has no proof of its death yet");
-            Condition::new(condition::DEAD, False, NOT_CONFIRMED, message)
+            Condition::new(condition::DEAD, False, NOT_CONFIRMED, with_deadline(message))
         }
         _ => {
             before?;

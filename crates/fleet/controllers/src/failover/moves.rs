@@ -175,6 +175,7 @@ pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> 
     let report = |(cluster, status): &(&str, &MoveStatus)| {
         let mut line = format!("it {status}");
         let task = tasks.iter().find(|it| it.from_cluster == **cluster);
+        let mut end = None;
         match (status, task) {
             (MoveStatus::Moved, Some(task)) if task.keeps_place() => {
                 line.push_str(&format!(" {}; the old copy is still there", task.message));
@@ -186,6 +187,7 @@ pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> 
             ) => {
                 if let Ok(until) = Timestamp::from_millisecond(*until) {
                     line.push_str(&format!(", until {until:.0}"));
+                    end = Some(kogge_api::whole_seconds(until));
                 }
             }
             (MoveStatus::OldCopyServes | MoveStatus::WaitsForDns(_), _) => {
@@ -196,7 +198,12 @@ pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> 
         }
         let runs_everywhere =
             matches!(status, MoveStatus::NowhereElse(why) if why == RUNS_EVERYWHERE);
-        MoveReport { cluster_name: (*cluster).to_owned(), message: line, runs_everywhere }
+        MoveReport {
+            cluster_name: (*cluster).to_owned(),
+            message: line,
+            runs_everywhere,
+            until: end,
+        }
     };
     FailoverStatus {
         done: waiting.is_none(),

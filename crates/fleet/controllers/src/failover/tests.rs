@@ -111,7 +111,7 @@ fn play(cluster: &mut fleet::Cluster, effects: Vec<Effect>) -> Vec<&'static str>
 }
 
 fn assessment(health: ClusterHealth, held: Option<Guard>, approved: bool) -> Assessment {
-    Assessment { health, taints: Vec::new(), held, approved }
+    Assessment { health, taints: Vec::new(), held, approved, dead_at: None }
 }
 
 #[test]

@@ -139,6 +139,8 @@ pub struct Assessment {
     pub held: Option<Guard>,
     /// Whether an approval applies. If false, the approval is to be removed from the Cluster.
     pub approved: bool,
+    /// The time at which the hub declares an unreachable cluster dead, unless it answers.
+    pub dead_at: Option<Millis>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -193,11 +195,14 @@ pub fn assess(
     let all_back = reconnected.map(|it| it + settings.reconnect_time).filter(|it| now < *it);
     let mut fleet = Fleet { guard, ..Fleet::default() };
     for (cluster, health) in staying.iter().zip(health) {
-        if let ClusterHealth::Unreachable { since } = health
-            && cluster.peer_state != PeerState::Alive
-        {
-            let dead_at = since + dead_after(cluster, settings);
-            fleet.next_check = Some(earliest(fleet.next_check, dead_at));
+        let dead_at = match health {
+            ClusterHealth::Unreachable { since } if cluster.peer_state != PeerState::Alive => {
+                Some(since + dead_after(cluster, settings))
+            }
+            _ => None,
+        };
+        if let Some(at) = dead_at {
+            fleet.next_check = Some(earliest(fleet.next_check, at));
         }
         let has_failed =
             matches!(health, ClusterHealth::Dead { .. }) || cluster.evicting_since().is_some();
@@ -211,7 +216,8 @@ pub fn assess(
         }
         let taints = taints(now, cluster, &health);
         let approved = cluster.approved && has_failed;
-        fleet.clusters.insert(cluster.name.clone(), Assessment { health, taints, held, approved });
+        let assessment = Assessment { health, taints, held, approved, dead_at };
+        fleet.clusters.insert(cluster.name.clone(), assessment);
     }
     fleet
 }

@@ -1,13 +1,13 @@
 //! Releases a cluster that leaves the fleet: removes kogge's label from its objects, which keep
-//! running.
+//! running, and deletes the roles that the hub had for its backups.
 //!
 //! Field ownership stays. It identifies kogge's objects if the cluster joins again.
 
 use kogge_autoscale::ownership::give_back;
-use kogge_client::{Apply, Client, Error};
+use kogge_client::{Apply, Client, DeleteOptions, Error};
 use kogge_model::{
     Resource, object,
-    well_known::{IMPORTED_LABEL, MANAGED_LABEL},
+    well_known::{BACKUP_ROLE, IMPORTED_LABEL, MANAGED_LABEL, RBAC_GROUP, RESTORE_ROLE},
 };
 use kogge_sync::fields::paths;
 use serde_json::{Value, json};
@@ -27,7 +27,28 @@ pub async fn unmark(client: &Client) -> Result<(), Error> {
 pub async fn unmark_in(client: &Client, namespaces: &Namespaces) -> Result<(), Error> {
     // Nobody repeats these steps, so a failure of one must not prevent the other.
     let returned = return_pods(client, namespaces).await;
-    remove_labels(client, namespaces).await.and(returned)
+    let revoked = delete_grants(client).await;
+    remove_labels(client, namespaces).await.and(returned).and(revoked)
+}
+
+/// Deletes the roles of `kogge backup grant`, unless the cluster's owner has applied them.
+async fn delete_grants(client: &Client) -> Result<(), Error> {
+    for (kind, plural) in
+        [("ClusterRoleBinding", "clusterrolebindings"), ("ClusterRole", "clusterroles")]
+    {
+        let resource = Resource::new(RBAC_GROUP, "v1", kind, plural, false);
+        for name in [BACKUP_ROLE, RESTORE_ROLE] {
+            let live = match client.get(&resource, "", name).await {
+                // An agent that cannot see a role has not applied it.
+                Err(error) if error.is_forbidden() || error.is_not_found() => continue,
+                live => live?,
+            };
+            if object::label(&live, MANAGED_LABEL).is_some() {
+                client.delete(&resource, "", name, &DeleteOptions::default()).await?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// No rollout would ever replace a pod that stays released.

@@ -23,8 +23,8 @@ use crate::{
 
 /// Remove a cluster from the fleet. Its workloads keep running
 ///
-/// Deletes the Cluster object on the hub, and kogge's labels and account on the cluster. The
-/// cluster's workloads are not deleted, and the hub no longer updates them.
+/// Deletes the Cluster object on the hub, and kogge's labels, account and roles on the cluster.
+/// The cluster's workloads are not deleted, and the hub no longer updates them.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Name of the cluster in the fleet
@@ -63,6 +63,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         // The hub notifies the cluster's agent, which then stops.
         ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;
         writeln!(out, "{name} left the fleet; its agent stops, its workloads keep running")?;
+        writeln!(out, "To remove the agent's own account and roles, uninstall its chart")?;
         if !find_condition(&typed.status.conditions, READY).is_some_and(Condition::is_true) {
             writeln!(
                 out,

@@ -11,7 +11,7 @@ use kogge_client::{Apply, Client};
 use kogge_model::{
     ObjectKey, command, object,
     terminal::printable,
-    well_known::{BACKUP_USER, RBAC_GROUP, RESTORE_USER},
+    well_known::{BACKUP_ROLE, BACKUP_USER, RBAC_GROUP, RESTORE_ROLE, RESTORE_USER},
     yaml,
 };
 use serde_json::{Value, json};
@@ -177,8 +177,8 @@ impl Right {
     /// The name of the role, of its binding and of their policy.
     fn name(self) -> &'static str {
         match self {
-            Self::Read => "kogge-backup",
-            Self::Write => "kogge-restore",
+            Self::Read => BACKUP_ROLE,
+            Self::Write => RESTORE_ROLE,
         }
     }
 

@@ -19,6 +19,7 @@ mod going_back;
 mod histories;
 mod inputs;
 mod learnt;
+mod leaving;
 mod like_flux;
 mod live_health;
 mod lone_pods;

@@ -19,7 +19,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: The hub lost its objects, or has older ones.
-      description: The hub places, moves and deletes nothing. Restore its objects, then run `kogge identity recovered`.
+      description: The hub places, moves and deletes nothing. Restore its objects, then run `kogge recovery end`.
       runbook: docs/operations/recovery.md#what-happens-during-a-recovery
 
   - alert: KoggeHubWithoutLeader

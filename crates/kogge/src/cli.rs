@@ -1,16 +1,18 @@
 //! The command line.
 
-use std::io::Write;
+mod groups;
 
-use clap::{ArgAction, CommandFactory as _, Parser, Subcommand};
+use std::{ffi::OsString, io::Write};
+
+use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::{
     commands::{
         adopt, agent, apply, approve, backup, chart, check, completion, console, cost, decide,
         doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig,
         maintenance::{drain, freeze},
-        man, migrate_store, plan, rebalance, reference, render, replace, restore, rollout, sim,
-        switch, token, trust, unjoin, up, upgrade, version, why,
+        man, migrate_store, plan, rebalance, recovery, reference, render, replace, restore,
+        rollout, sim, switch, token, trust, unjoin, up, upgrade, version, why,
     },
     examples,
     logs::{self, LogFormat, Role},
@@ -69,6 +71,8 @@ enum Command {
     Restore(Box<restore::Args>),
     #[command(after_long_help = examples::REPLACE)]
     Replace(Box<replace::Args>),
+    #[command(after_long_help = examples::RECOVERY)]
+    Recovery(recovery::Args),
     #[command(after_long_help = examples::MIGRATE_STORE)]
     MigrateStore(migrate_store::Args),
     #[command(after_long_help = examples::ROLLOUT)]
@@ -125,6 +129,13 @@ enum Command {
 }
 
 impl Cli {
+    /// Ends the process after `--help` or a fault in the words.
+    pub fn of(words: Vec<OsString>) -> Self {
+        let mut command = groups::grouped(Self::command());
+        let matches = command.try_get_matches_from_mut(words).unwrap_or_else(|it| it.exit());
+        Self::from_arg_matches(&matches).unwrap_or_else(|it| it.format(&mut command).exit())
+    }
+
     /// Sends logs to standard error. `RUST_LOG` overrides the level.
     pub fn log(&self) {
         let role = match &self.command {
@@ -168,6 +179,7 @@ impl Cli {
             | Command::Kubeconfig(_)
             | Command::MigrateStore(_)
             | Command::Rebalance(_)
+            | Command::Recovery(_)
             | Command::Restore(_)
             | Command::Replace(_)
             | Command::Switch(_)
@@ -222,6 +234,7 @@ impl Cli {
             Command::Backup(args) => Box::pin(backup::run(args, out)).await,
             Command::Restore(args) => Box::pin(restore::run(args, out)).await,
             Command::Replace(args) => Box::pin(replace::run(args, out)).await,
+            Command::Recovery(args) => recovery::run(args, out).await,
             Command::MigrateStore(args) => Box::pin(migrate_store::run(args, out)).await,
             Command::Reference(_) => reference::run(Self::command(), out),
             Command::Decide(args) => decide::run(args, out),
@@ -231,7 +244,7 @@ impl Cli {
 }
 
 /// Moves `--context`, `--kubeconfig` and `-n` behind the command. kubectl takes them in front of it too.
-pub fn with_target_last(mut words: Vec<std::ffi::OsString>) -> Vec<std::ffi::OsString> {
+pub fn with_target_last(mut words: Vec<OsString>) -> Vec<OsString> {
     let mut moved = Vec::new();
     while let Some(word) = words.get(1).and_then(|it| it.to_str()) {
         let (name, length) = word.split_once('=').map_or((word, 2), |(name, _)| (name, 1));

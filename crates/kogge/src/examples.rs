@@ -274,10 +274,12 @@ Examples:
   kogge identity export hub-identity.json
                                   Back up the hub's keys; keep the file secret
   kogge identity revoke jane.crt  End one client certificate
-  kogge identity ca rotate        Begin to replace the hub's CA
-  kogge identity recovered --dry-run
-                                  The objects that each cluster would delete or change
-  kogge identity recovered        End the recovery after you restored the hub's objects";
+  kogge identity ca rotate        Begin to replace the hub's CA";
+
+pub const RECOVERY: &str = "\
+Examples:
+  kogge recovery end --dry-run    The objects that each cluster would delete or change
+  kogge recovery end              End the recovery after you restored the hub's objects";
 
 pub const SIM: &str = "\
 Examples:

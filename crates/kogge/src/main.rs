@@ -43,7 +43,6 @@ mod webhooks;
 
 use std::{io, process::ExitCode};
 
-use clap::Parser as _;
 use kogge_model::terminal::Filter;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -54,8 +53,7 @@ fn main() -> ExitCode {
         return code;
     }
     kogge_identity::jwt::use_clock(clock::now);
-    let cli =
-        cli::Cli::parse_from(cli::with_target_last(plugin::arguments().into_iter().collect()));
+    let cli = cli::Cli::of(cli::with_target_last(plugin::arguments().into_iter().collect()));
     if cli.is_agent()
         && let Err(error) = memory::return_freed_memory()
     {

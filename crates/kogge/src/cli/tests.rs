@@ -39,6 +39,24 @@ fn every_command_and_argument_has_a_help_text() {
 }
 
 #[test]
+fn help_has_each_command_in_one_group() {
+    let mut kogge = groups::grouped(Cli::command());
+    let shown = kogge.get_subcommands().filter(|it| !it.is_hide_set());
+    let mut shown: Vec<&str> = shown.map(clap::Command::get_name).collect();
+    let mut grouped: Vec<&str> =
+        groups::GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
+    shown.sort_unstable();
+    grouped.sort_unstable();
+    assert_eq!(grouped, shown, "cli/groups.rs must name each command once");
+    let text = kogge.render_help().to_string();
+    assert!(
+        text.contains("\nBack up and recover:\n  failover       Show failed clusters"),
+        "{text}"
+    );
+    assert!(text.contains("--verbose") && text.lines().all(|it| it.len() <= 100), "{text}");
+}
+
+#[test]
 fn every_flag_for_a_time_takes_days() {
     fn check(command: &clap::Command) -> usize {
         let is_time = |flag: &&clap::Arg| {
@@ -73,7 +91,7 @@ fn help_warns_of_deletions() {
         (&["backup", "delete"], "files for good"),
         (&["backup", "schedule"], "The hub deletes the others"),
         (&["failover", "approve"], "deleted"),
-        (&["identity", "recovered"], "DELETED"),
+        (&["recovery", "end"], "DELETED"),
         (&["restore"], "A restore deletes no data"),
         (&["token", "delete"], "Delete"),
         (&["unjoin"], "not deleted"),
@@ -251,8 +269,8 @@ fn help_of_up() {
 }
 
 #[test]
-fn help_of_identity_recovered() {
-    assert_snapshot!(help(&["identity", "recovered"]), @"
+fn help_of_recovery_end() {
+    assert_snapshot!(help(&["recovery", "end"]), @"
     Confirm that the hub's objects are complete. Deletes objects that the hub lacks
 
     Ends the recovery of a hub that lost its state. The hub resumes placing, moving and deleting
@@ -260,7 +278,7 @@ fn help_of_identity_recovered() {
     there, unless they may hold data. Restore the hub's objects first, and check the list of --dry-run.
     A large deletion still needs approval on each cluster.
 
-    Usage: kogge identity recovered [OPTIONS]
+    Usage: kogge recovery end [OPTIONS]
 
     Options:
           --force

@@ -80,7 +80,7 @@ pub struct Args {
     agent_certificate_life: Duration,
     /// File from `kogge identity export`, to replace a hub that lost its disk
     ///
-    /// The hub places, moves and deletes nothing until you run `kogge identity recovered`.
+    /// The hub places, moves and deletes nothing until you run `kogge recovery end`.
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
     /// Do not serve the console at /ui. `kogge console` still works

@@ -1,5 +1,5 @@
-//! `kogge identity`: exports the hub's identity, manages the fleet's signing keys, and ends the
-//! recovery of a hub that lost its state. `ca` and `revoke` end certificates.
+//! `kogge identity`: exports the hub's identity, and manages the fleet's signing keys. `ca` and
+//! `revoke` end certificates.
 
 mod ca;
 mod revoke;
@@ -10,14 +10,13 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kogge_engine::recovery::Recovering;
 use kogge_net::KeyReport;
-use kogge_protocol::{FLEET_KEY_PATH, RECOVERY_PATH};
+use kogge_protocol::FLEET_KEY_PATH;
 
-use super::preview::DryRun;
+use super::recovery;
 use crate::{data_dir, hub_identity::HubIdentity, kubeconfig::Target};
 
-/// Back up the hub's keys, rotate them, revoke certificates, and end a recovery
+/// Back up the hub's keys, rotate them, and revoke certificates
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -46,24 +45,9 @@ enum Command {
     /// The hub refuses them at once, and ends their watches, logs and shells. To list the
     /// revocations: kubectl get configmaps -n kogge-system -l kogge.dev/revoked -o yaml
     Revoke(revoke::Args),
-    /// Confirm that the hub's objects are complete. Deletes objects that the hub lacks
-    ///
-    /// Ends the recovery of a hub that lost its state. The hub resumes placing, moving and deleting
-    /// workloads. Objects that kogge manages on a cluster but that are missing from the hub are
-    /// DELETED there, unless they may hold data. Restore the hub's objects first, and check the
-    /// list of --dry-run. A large deletion still needs approval on each cluster.
-    Recovered(Recovered),
-}
-
-#[derive(Debug, clap::Args)]
-struct Recovered {
-    /// End the recovery although Kustomizations are not ready or policies have no effect
-    #[arg(long)]
-    force: bool,
-    #[command(flatten)]
-    dry_run: DryRun,
-    #[command(flatten)]
-    target: Target,
+    /// The same as `kogge recovery end`
+    #[command(hide = true)]
+    Recovered(recovery::End),
 }
 
 #[derive(Debug, clap::Args)]
@@ -89,7 +73,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Command::Rotate(args) => rotate(args, out).await,
         Command::Ca(args) => ca::run(args, out).await,
         Command::Revoke(args) => revoke::run(args, out).await,
-        Command::Recovered(args) => recovered(args, out).await,
+        Command::Recovered(args) => recovery::end(args, out).await,
     }
 }
 
@@ -137,34 +121,6 @@ fn show(response: &str, out: &mut dyn Write) -> anyhow::Result<()> {
         let until = key.trusted_until.map_or("no limit".into(), |it| format!("{it:.0}"));
         let from = format!("{:.0}", key.signs_from);
         writeln!(out, "{:18}{signs:7}{from:22}{until}", key.id)?;
-    }
-    Ok(())
-}
-
-async fn recovered(args: &Recovered, out: &mut dyn Write) -> anyhow::Result<()> {
-    let hub = args.target.client().await?;
-    let failed = "could not read the hub's recovery state";
-    let response = hub.raw(RECOVERY_PATH).await.context(failed)?;
-    let recovering: Option<Recovering> = serde_json::from_str(&response).context(failed)?;
-    let Some(recovering) = recovering else {
-        bail!("the hub is not in recovery");
-    };
-    let listed = args.dry_run.list(&hub, &kogge_plan::Request::Recovery, out).await?;
-    if args.dry_run.is_set() {
-        return Ok(());
-    }
-    let query = if args.force { "?force=true" } else { "" };
-    let ended = hub.post_bytes(&format!("{RECOVERY_PATH}{query}"), Vec::new()).await;
-    let ended: serde_json::Value =
-        serde_json::from_str(&ended.context("could not end the recovery")?).context(failed)?;
-    writeln!(out, "The recovery since {:.0} has ended: {}", recovering.since, recovering.why)?;
-    writeln!(out, "The hub places, moves and deletes workloads again")?;
-    writeln!(out, "The clusters change next. To follow that, run: kogge check health")?;
-    // The hub compares the clusters again, since they may have changed or the list may have failed.
-    for warning in kogge_model::json::strings(&ended["warnings"]) {
-        if !listed.warnings.iter().any(|it| it.message == warning) {
-            eprintln!("warning: {warning}");
-        }
     }
     Ok(())
 }

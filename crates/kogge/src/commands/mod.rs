@@ -30,6 +30,7 @@ pub mod migrate_store;
 pub mod plan;
 mod preview;
 pub mod rebalance;
+pub mod recovery;
 pub mod reference;
 pub mod render;
 pub mod replace;

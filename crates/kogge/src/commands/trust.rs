@@ -8,7 +8,7 @@ use kogge_owners::tenancy::trust;
 
 use crate::kubeconfig::Target;
 
-/// Give the Kustomizations and HelmReleases of a namespace admin rights in the whole fleet
+/// Give a namespace's Kustomizations and HelmReleases admin rights in the whole fleet
 ///
 /// A user who may write one in that namespace then administers the fleet. The trust ends when the
 /// namespace is deleted. Without a namespace, the command lists the trusted ones.

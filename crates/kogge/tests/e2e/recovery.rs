@@ -83,7 +83,7 @@ fn wait_adopted(hub: &Api, name: &str) {
     let ready = hub.shows(["get", "cluster", name], "True");
     assert!(ready.contains("Pull"), "{ready}");
     let output = hub.shows(["get", "cluster", name, "-o", "yaml"], "HubRecovering");
-    assert!(output.contains("kogge identity recovered") && output.contains("Adopted"), "{output}");
+    assert!(output.contains("kogge recovery end") && output.contains("Adopted"), "{output}");
 }
 
 /// Applies the Cluster as the user had it. Then it no longer counts as adopted.

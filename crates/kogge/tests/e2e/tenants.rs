@@ -95,10 +95,10 @@ impl Tenants {
         self.api.apply(source("kogge-system", &self.repository.display().to_string()));
     }
 
-    /// Runs `kogge identity recovered`. Returns its error if it fails.
+    /// Runs `kogge recovery end`. Returns its error if it fails.
     fn end_recovery(&self, flags: &[&str]) -> Result<(), String> {
         let mut command = kogge();
-        command.args(["identity", "recovered"]).args(flags);
+        command.args(["recovery", "end"]).args(flags);
         command.arg("--kubeconfig").arg(&self.api.kubeconfig);
         let output = command.output().expect("kogge runs");
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -449,7 +449,7 @@ fn recovery_can_be_ended_by_force() {
     it.lose_store(&SHARED);
     it.api.apply(kustomization("nowhere", "kogge-system", ""));
     let refused = it.end_recovery(&[]).expect_err("it cannot be built");
-    assert!(refused.contains("kogge identity recovered --force"), "{refused}");
+    assert!(refused.contains("kogge recovery end --force"), "{refused}");
     assert_eq!(it.end_recovery(&["--force"]), Ok(()));
 }
 

@@ -24,7 +24,7 @@ const FILE: &str = "recovering.json";
 const EPOCH: &str = "epoch";
 
 /// The command that confirms the hub's state and ends the recovery.
-pub const RECOVERED: &str = "kogge identity recovered";
+pub const RECOVERED: &str = "kogge recovery end";
 
 /// The begin and the cause of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

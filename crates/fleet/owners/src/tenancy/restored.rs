@@ -161,6 +161,6 @@ mod tests {
     fn message_names_a_few_objects_and_counts_the_others() {
         let reserved = Reserved::new(vec!["velero".into()]);
         let waiting = ["a", "b", "c", "d", "e"].map(|it| kustomization(it, "False", &json!({})));
-        insta::assert_snapshot!(message(&waiting, &[], &[policy("velero")], &reserved).unwrap(), @"clusters would delete workloads that the hub lacks. These Kustomizations are not ready: shop/a, shop/b, shop/c and 2 more. For the reasons, run: kubectl get kustomizations -A. These PropagationPolicies place nothing, since their namespaces are reserved: velero/all. To open a namespace, run: kubectl annotate namespace NAME kogge.dev/reserved=false. To end the recovery anyway, run: kogge identity recovered --force");
+        insta::assert_snapshot!(message(&waiting, &[], &[policy("velero")], &reserved).unwrap(), @"clusters would delete workloads that the hub lacks. These Kustomizations are not ready: shop/a, shop/b, shop/c and 2 more. For the reasons, run: kubectl get kustomizations -A. These PropagationPolicies place nothing, since their namespaces are reserved: velero/all. To open a namespace, run: kubectl annotate namespace NAME kogge.dev/reserved=false. To end the recovery anyway, run: kogge recovery end --force");
     }
 }

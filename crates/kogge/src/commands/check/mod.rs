@@ -30,7 +30,7 @@ use crate::{
 /// The number of problems in the text, without `--all`.
 const SHOWN: usize = 20;
 
-/// Find faults of health, performance, security and versions in the fleet or in manifests
+/// Check the fleet or manifests for health, performance, security and versions
 ///
 /// Findings with the same cause are folded over all clusters. The command reads with your rights,
 /// and changes nothing. A rule whose objects you may not read is not assessable, and never passes.

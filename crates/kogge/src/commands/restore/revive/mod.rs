@@ -61,7 +61,7 @@ pub struct Args {
     /// Write the hub's identity and store to this directory, for `kogge hub --data-dir`
     ///
     /// No hub may exist there. Without a name, the newest complete backup of the hub is restored.
-    /// The hub places, moves and deletes nothing until you run `kogge identity recovered`.
+    /// The hub places, moves and deletes nothing until you run `kogge recovery end`.
     #[arg(long, value_name = "DIR", requires = store::URL, help_heading = HEADING)]
     #[arg(conflicts_with_all = OTHERS)]
     data_dir: Option<PathBuf>,

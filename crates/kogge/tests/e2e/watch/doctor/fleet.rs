@@ -76,7 +76,7 @@ fn faults_of_users_clusters_and_agents_are_found() {
 
     fs::remove_dir_all(data.join("hub/store")).unwrap();
     hub.restart();
-    Report::of(&mut fleet()).has("hub/recovery", "failed", "kogge identity recovered");
+    Report::of(&mut fleet()).has("hub/recovery", "failed", "kogge recovery end");
 }
 
 fn cluster_with_wrong_clock(hub: &Hub) {

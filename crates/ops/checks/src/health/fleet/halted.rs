@@ -63,8 +63,8 @@ fn recovery(hub: &Cluster) -> Option<Finding> {
     })?;
     let cause = found.cause();
     let finding = Finding::about(key.clone(), format!("No cluster gets changes, since {cause}."));
-    let preview = Command::line(["kogge", "identity", "recovered", "--dry-run"]);
-    let advice = "Apply the objects that the hub lacks. Then run: kogge identity recovered";
+    let preview = Command::line(["kogge", "recovery", "end", "--dry-run"]);
+    let advice = "Apply the objects that the hub lacks. Then run: kogge recovery end";
     Some(finding.show(preview).advice(advice).fix(Fix::Advice))
 }
 

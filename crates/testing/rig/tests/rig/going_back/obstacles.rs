@@ -96,7 +96,7 @@ fn command_names_the_recovery_that_holds_its_effect() {
             ("backup delete monday", refused),
             ("rollout unfreeze all --cluster-wide --for 1h", later),
             ("backup schedule nightly --schedule @daily --hub-only", later),
-            ("drain member1 --no-wait", Fails("kogge identity recovered")),
+            ("drain member1 --no-wait", Fails("kogge recovery end")),
         ],
     );
     check(

@@ -54,7 +54,7 @@ fn a_hub_is_recovered_onto_a_new_volume() {
             CLUSTERS.iter().try_for_each(|cluster| it.wait_ready(cluster))
         });
         fleet.step("the recovery ends, and the workload has the same pods", |it| {
-            wait("the hub answers", || it.hub("kogge identity recovered"))?;
+            wait("the hub answers", || it.hub("kogge recovery end"))?;
             deploy(it, "after")?;
             check_same_pods(it, &before)
         });

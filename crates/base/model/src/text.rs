@@ -61,7 +61,37 @@ pub fn first_lines(lines: impl IntoIterator<Item = String>, most: usize) -> Vec<
     first
 }
 
-/// Returns the first `most` characters, and `mark` in place of any others.
+/// Stands for the part of a message that [`shorten`] has left out.
+const GAP: &str = " ... ";
+
+/// Shortens a message to `most` bytes, and keeps its cause. A chain of errors starts with the action
+/// and ends with the cause, so the middle is left out.
+pub fn shorten(message: &str, most: usize) -> String {
+    if message.len() <= most {
+        return message.to_owned();
+    }
+    let Some(space) = most.checked_sub(GAP.len()) else { return String::new() };
+    let start = &message[..message.floor_char_boundary(space / 3)];
+    let end = &message[message.ceil_char_boundary(message.len() - (space - space / 3))..];
+    // A part of a word misleads, but a long word may be all that there is.
+    let is_most_of = |part: &str, whole: &str| 2 * part.len() > whole.len();
+    let words = start.rsplit_once(' ').map(|(words, _)| words);
+    let start = words.filter(|it| is_most_of(it, start)).unwrap_or(start);
+    let words = end.split_once(' ').map(|(_, words)| words);
+    let end = words.filter(|it| is_most_of(it, end)).unwrap_or(end);
+    format!("{start}{GAP}{end}")
+}
+
+/// Whether `short` is the message, or could be a result of [`shorten`] for it.
+pub fn is_shortened_from(short: &str, message: &str) -> bool {
+    let fits = |(at, _): (usize, &str)| {
+        message.starts_with(&short[..at]) && message.ends_with(&short[at + GAP.len()..])
+    };
+    short == message || short.match_indices(GAP).any(fits)
+}
+
+/// Returns the first `most` characters, and `mark` in place of any others. For a message with a
+/// cause, use [`shorten`].
 pub fn cut(text: &str, most: usize, mark: &str) -> String {
     match text.char_indices().nth(most) {
         Some((end, _)) => format!("{}{mark}", &text[..end]),
@@ -203,6 +233,22 @@ mod tests {
     fn text_is_cut_between_characters() {
         assert_eq!((cut("äöü", 2, "…"), cut("äöü", 3, "…")), ("äö…".into(), "äöü".into()));
         assert_eq!((cut_bytes("äöü", 5), cut_bytes("äöü", 6)), ("äö...".into(), "äöü".into()));
+    }
+
+    #[test]
+    fn shortened_message_keeps_its_action_and_its_cause() {
+        let steps = "could not patch the object: ".repeat(20);
+        let message = format!("Helm upgrade failed: {steps}quantities must match 32Mi");
+        let short = shorten(&message, 80);
+        assert_eq!(
+            short,
+            "Helm upgrade failed: ... not patch the object: quantities must match 32Mi"
+        );
+        assert_eq!(shorten(&short, 80), short);
+        assert!(is_shortened_from(&short, &message) && !is_shortened_from(&short, &steps));
+        for most in 0..20 {
+            assert!(shorten(&"ä".repeat(20), most).len() <= most);
+        }
     }
 
     #[test]

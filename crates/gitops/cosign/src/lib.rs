@@ -82,7 +82,7 @@ fn check(claim: &Claim, digest: &str, signers: &Signers) -> Result<Proof, Error>
         }
         Signers::Keyless(keyless) => keyless.proof(claim, digest).map_err(|why| Error::Refused {
             digest: digest.to_owned(),
-            why: printable(&text::cut(&why, LONGEST_REASON, "...")),
+            why: printable(&text::shorten(&why, LONGEST_REASON)),
         }),
     }
 }

@@ -11,7 +11,7 @@ use kogge_api::{
 };
 use kogge_cel::Expression;
 use kogge_health::MAX_EXPRESSIONS;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text::shorten};
 use serde_json::Value;
 
 use super::source_of;
@@ -142,7 +142,7 @@ fn failure(kustomization: &Kustomization) -> String {
         it.status == ConditionStatus::False && it.reason != reason::DEPENDENCY_NOT_READY
     });
     failed.map_or_else(String::new, |it| {
-        format!(": {}: {}", it.reason, it.message.chars().take(MAX_QUOTED).collect::<String>())
+        format!(": {}: {}", it.reason, shorten(&it.message, MAX_QUOTED))
     })
 }
 

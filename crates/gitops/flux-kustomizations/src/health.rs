@@ -7,6 +7,7 @@ use kogge_health::FleetRules;
 use kogge_model::{
     ObjectKey,
     object::{self, group_of},
+    text::shorten,
 };
 use kogge_sync::health::{self, State};
 use serde_json::Value;
@@ -91,7 +92,7 @@ pub(super) fn of_custom(
 /// Converts the result of a rule. `None` stands for a missing object.
 pub(super) fn by_rule(key: &ObjectKey, found: Option<health::Health>) -> Health {
     let Some(found) = found else { return Health::InProgress(format!("{key} does not exist")) };
-    let why = format!("{key}: {}", found.message.chars().take(MAX_QUOTED).collect::<String>());
+    let why = format!("{key}: {}", shorten(&found.message, MAX_QUOTED));
     match found.state {
         State::Current | State::Pending => Health::Healthy,
         State::Failed => Health::Failed(why),

@@ -11,7 +11,7 @@ use kogge_apiserver::{Enforcer, Scrutiny, User, WebhookCall};
 use kogge_backup_controllers::RESTORER;
 use kogge_client::{Client, Credentials, encode};
 use kogge_engine::hub_client::SOURCES_GROUP;
-use kogge_model::{chain, command, locks, object};
+use kogge_model::{chain, command, locks, object, text::shorten};
 use serde_json::Value;
 
 use super::{
@@ -115,7 +115,7 @@ impl Enforcer for HubEnforcer {
             }
             // The proxy of an API server explains its failure.
             let status: Value = serde_json::from_slice(&body).unwrap_or_default();
-            let why: String = object::text(&status, "/message").chars().take(300).collect();
+            let why = shorten(object::text(&status, "/message"), 300);
             Err(format!("the answer is {} {why}", head.status).trim_end().to_owned())
         })
     }

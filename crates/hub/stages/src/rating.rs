@@ -4,13 +4,13 @@ use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::flux::LiveHealth;
 use kogge_health::FleetRules;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text::shorten};
 use kogge_state::reports::{ObjectReport, copy::on_cluster};
 use kogge_sync::{fault, status::is_built_in};
 use serde_json::Value;
 
-/// The longest reason, in characters. A cluster's refusal may list every field.
-const MAX_REASON_CHARS: usize = 300;
+/// The longest reason, in bytes. A cluster's refusal may list every field.
+const MAX_REASON_BYTES: usize = 400;
 
 /// A stage has the greatest rating of its objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +53,7 @@ pub(crate) struct Gate {
 impl Gate {
     pub fn new(rating: Rating, reason: &str) -> Self {
         let is_external = fault::is_webhook_down(reason);
-        Self { rating, reason: reason.chars().take(MAX_REASON_CHARS).collect(), is_external }
+        Self { rating, reason: shorten(reason, MAX_REASON_BYTES), is_external }
     }
 
     pub fn unreported() -> Self {

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_api::flux::{LiveHealth, LiveObject};
 use kogge_health::{FleetRules, KindChecks};
-use kogge_model::{ObjectKey, object, text::cut};
+use kogge_model::{ObjectKey, object, text::shorten};
 use kogge_sync::{
     fault::{self, Fault},
     inventory::Id,
@@ -45,7 +45,7 @@ impl Rules {
 
 pub(super) fn entry(key: &ObjectKey, health: LiveHealth, message: &str) -> LiveObject {
     let id = Id::of_key(key).to_string();
-    LiveObject { id, health, message: cut(message, MAX_MESSAGE, " ..."), ..LiveObject::default() }
+    LiveObject { id, health, message: shorten(message, MAX_MESSAGE), ..LiveObject::default() }
 }
 
 /// Whether the hub gets an object also while that is healthy.

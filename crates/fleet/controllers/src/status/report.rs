@@ -32,13 +32,10 @@ const MAX_STATUS_BYTES: usize = 4_096;
 const ALL_STATUS_BYTES: usize = 1 << 20;
 const ALL_MESSAGE_BYTES: usize = 256 << 10;
 
-/// The end of a text that is cut.
-const CUT: &str = " ...";
-
 const SUSPENDED: &str = "its policy suspends changes there";
 
-/// The longest part of a refusal that is shown, in characters. An API server may list every field.
-const MAX_MESSAGE_CHARS: usize = 500;
+/// The longest part of a refusal that is shown, in bytes. An API server may list every field.
+const MAX_MESSAGE_BYTES: usize = 500;
 
 /// An event about the template.
 #[derive(Debug, PartialEq, Eq)]
@@ -59,11 +56,8 @@ pub(super) fn items(
     let status_bytes = MAX_STATUS_BYTES.min(ALL_STATUS_BYTES / items.len().max(1));
     for it in &mut items {
         it.status = it.status.take().map(|status| compact(status, status_bytes));
-        let message = &it.applied_message;
-        let end = message.floor_char_boundary(ALL_MESSAGE_BYTES / with_message.max(1));
-        if end < message.len() {
-            it.applied_message = format!("{}{CUT}", &message[..end]);
-        }
+        it.applied_message =
+            text::shorten(&it.applied_message, ALL_MESSAGE_BYTES / with_message.max(1));
     }
     items
 }
@@ -196,7 +190,7 @@ fn unless_outdated(
 }
 
 fn truncated(message: &str) -> String {
-    text::cut(message, MAX_MESSAGE_CHARS, CUT)
+    text::shorten(message, MAX_MESSAGE_BYTES)
 }
 
 /// Removes long conditions, which the template's own conditions repeat. The end of a Job stays,
@@ -268,9 +262,7 @@ fn refusal(target: &Target) -> Option<(&'static str, String)> {
 pub(super) fn refusals(targets: &[Target], before: &BindingStatus) -> Vec<Refusal> {
     let is_known = |cluster: &str, message: &str| {
         let item = before.aggregated_status.iter().find(|it| it.cluster_name == cluster);
-        item.map(|it| it.applied_message.as_str()).is_some_and(|known| {
-            known == message || known.strip_suffix(CUT).is_some_and(|it| message.starts_with(it))
-        })
+        item.is_some_and(|it| text::is_shortened_from(&it.applied_message, message))
     };
     let refused = targets.iter().filter_map(|it| Some((&it.cluster, refusal(it)?)));
     refused

@@ -17,6 +17,7 @@ use kogge_api::condition;
 use kogge_model::{
     object::{condition_in, items, text},
     terminal::is_control,
+    text::shorten,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -28,7 +29,7 @@ pub use self::{
     symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, symptoms},
 };
 
-const MAX_EXCERPT_CHARS: usize = 300;
+const MAX_EXCERPT_BYTES: usize = 300;
 
 /// The fault of a workload's pods on one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,11 +65,10 @@ pub fn workload(pod: &Value) -> Option<(&str, &str)> {
 pub fn excerpt(message: &str) -> String {
     let words = message.split(|it: char| it.is_whitespace() || is_control(it));
     let line = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
-    match line.char_indices().nth(MAX_EXCERPT_CHARS) {
-        Some((end, _)) => format!("{} ...", &line[..end]),
-        None if line.is_empty() => "no reason is given.".to_owned(),
-        None => format!("{}.", line.trim_end_matches('.')),
+    if line.is_empty() {
+        return "no reason is given.".to_owned();
     }
+    format!("{}.", shorten(line.trim_end_matches('.'), MAX_EXCERPT_BYTES))
 }
 
 /// Cuts the random name of the pod off the API server's reason for refusing it.

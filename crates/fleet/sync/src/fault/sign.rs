@@ -271,5 +271,5 @@ fn limit(container: Container) -> String {
 /// Returns a text of the cluster as one short line without a full stop.
 fn clause(message: &str) -> String {
     let line = excerpt(message);
-    if line.ends_with(" ...") { line } else { line.trim_end_matches('.').to_owned() }
+    line.trim_end_matches('.').to_owned()
 }

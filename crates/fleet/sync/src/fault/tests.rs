@@ -163,7 +163,8 @@ fn failed_pod_explains_its_job_and_a_deleted_pod_nothing() {
 #[test]
 fn text_of_the_cluster_is_one_short_line() {
     assert_eq!(excerpt("a\n\tb\u{202e}\u{1b}[0m."), "a b [0m.");
-    assert_eq!(excerpt(&"ä".repeat(999)).chars().count(), MAX_EXCERPT_CHARS + 4);
+    let long = excerpt(&format!("{}: no space", "ä".repeat(999)));
+    assert!(long.len() <= MAX_EXCERPT_BYTES + 1 && long.ends_with("ä: no space."), "{long}");
     let message = shown(&[waiting("CreateContainerError", &"x\n\u{1b}".repeat(9999))], 20);
     assert!(message.len() < 400 && !message.contains(['\n', '\u{1b}']), "{message}");
 }

@@ -7,7 +7,7 @@ use kogge_apiserver::{
     decode::{MAX_VALUES, check_values},
     status::Failure,
 };
-use kogge_model::object;
+use kogge_model::{object, text::shorten};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 
@@ -70,7 +70,7 @@ pub(super) fn refusal(api: &ClusterApi, code: u16, status: &Value) -> Failure {
         429 => "TooManyRequests",
         _ => "ServiceUnavailable",
     };
-    let message: String = object::text(status, "/message").chars().take(MAX_MESSAGE).collect();
+    let message = shorten(object::text(status, "/message"), MAX_MESSAGE);
     let message = if message.is_empty() { format!("status {code}") } else { message };
     Failure::new(code, reason, format!("cluster {}: {message}", api.name))
 }

@@ -4,7 +4,7 @@ use kogge_api::{condition, flux::LiveHealth, reason};
 use kogge_model::{
     ObjectKey,
     object::{self, text},
-    text::{count, cut, list},
+    text::{count, list, shorten},
 };
 use kogge_owners::{
     lineage,
@@ -41,10 +41,9 @@ pub(super) fn as_result(instance: &Value) -> (LiveHealth, String) {
     let name = object::name(instance);
     let title = format!("{} {}/{name}", text(instance, "/kind"), object::namespace(instance));
     match failure {
-        Some(it) if !health.is_fault() => (
-            LiveHealth::Failed,
-            format!("{title}: {}", cut(text(it, "/message"), MAX_QUOTED, "...")),
-        ),
+        Some(it) if !health.is_fault() => {
+            (LiveHealth::Failed, format!("{title}: {}", shorten(text(it, "/message"), MAX_QUOTED)))
+        }
         // The message of a fault names its object.
         _ if health >= LiveHealth::Progressing => (health, message.to_owned()),
         _ => (health, format!("{title}: {message}")),

@@ -1,7 +1,7 @@
 //! Messages for chats. Events repeat the text of manifests, so all text is escaped: it can neither
 //! mention people nor hide the target of a link.
 
-use kogge_model::text::cut;
+use kogge_model::text::shorten;
 use serde_json::{Value, json};
 
 use super::{Destination, Request, web_address};
@@ -127,7 +127,7 @@ fn facts(event: &Event, escape: fn(&str) -> String) -> impl Iterator<Item = (Str
 }
 
 fn shortened(message: &str) -> String {
-    cut(message, LONGEST_MESSAGE, "...")
+    shorten(message, LONGEST_MESSAGE)
 }
 
 fn escape_html(text: &str) -> String {

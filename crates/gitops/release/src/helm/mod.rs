@@ -106,5 +106,5 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
 
 /// Cuts an error to the length of a condition. Secrets must be hidden before.
 pub fn shortened(error: &str) -> String {
-    text::cut_bytes(error, LONGEST_ERROR)
+    text::shorten(error, LONGEST_ERROR)
 }

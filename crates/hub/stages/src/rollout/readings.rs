@@ -8,7 +8,7 @@ use kogge_api::{
     work::BindingSpec,
 };
 use kogge_flux::stages;
-use kogge_model::text::cut;
+use kogge_model::text::shorten;
 use kogge_placement::{
     Cluster,
     verification::{self, Reading},
@@ -59,7 +59,7 @@ impl RolloutController {
                 } else {
                     Reading::new(CheckResult::Error, "workloads have moved off this cluster")
                 };
-                let message = cut(&message, LONGEST_MESSAGE, "...");
+                let message = shorten(&message, LONGEST_MESSAGE);
                 let status = CheckStatus { result, message, ..check.status };
                 all.push(ObservedCheck { status, may_start: gate.rating.is_healthy() });
             }

@@ -56,6 +56,6 @@ mod tests {
         assert_eq!(excerpt(short), short);
         let command = format!("run: kubectl patch secret a -p '{}'", "x".repeat(400));
         let long = excerpt(&format!("{} {command}", "cause ".repeat(100)));
-        assert!(long.ends_with(&format!(" ... {command}")), "{long}");
+        assert!(long.contains(" ... ") && long.ends_with(&format!("cause {command}")), "{long}");
     }
 }

@@ -74,6 +74,9 @@ pub struct RolloutStatus {
     /// Clusters that an undo has taken back to their revision. They start no Job of it again.
     #[schema(each("Name of a cluster."))]
     pub undone_on: Vec<String>,
+    /// Stages from which an undo has taken the newest revision back. The others never had it.
+    #[schema(each("Name of a stage."))]
+    pub undone_stages: Vec<String>,
     pub conditions: Vec<Condition>,
 }
 
@@ -305,6 +308,13 @@ impl RolloutStatus {
     pub fn revision_on(&self, stage: &str, cluster: &str) -> u32 {
         let found = self.stages.iter().find(|it| it.name == stage);
         found.and_then(|it| it.waiting.get(cluster).copied()).unwrap_or(self.revision_of(stage))
+    }
+
+    /// Whether the rollout was undone before its newest revision reached this stage. An earlier hub
+    /// has recorded no stage.
+    pub fn has_spared(&self, stage: &str) -> bool {
+        let undone = &self.undone_stages;
+        self.phase == Phase::Undone && !undone.is_empty() && undone.iter().all(|it| it != stage)
     }
 
     /// The commit by which people know a revision.

@@ -108,6 +108,9 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
     let waits = |cluster: &OnCluster| unapplied.is_some() && cluster.state == State::NotApplied;
     clusters.retain(|it| typed.companion.is_none() || waits(it));
     let (state, summary) = summary(observed, &typed, &clusters, now);
+    // The conditions of a template are false while a cluster waits for it, which is no fault.
+    let is_intended_wait = unapplied.is_some_and(|it| reason::is_at_gate(&it.reason))
+        && clusters.iter().all(|it| it.state <= State::NotApplied && !it.is_refused);
     let moves = find_condition(&typed.binding.status.conditions, condition::FAILOVER);
     let relays = typed.clusters.iter().filter_map(|it| fleet_cluster::relay(&it.status.conditions));
     let unnamespaced = ObjectKey { namespace: String::new(), ..observed.key.clone() };
@@ -126,7 +129,7 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
             .collect(),
         wait: unapplied.and_then(Wait::of),
         waiting_pods: waiting_pods(&observed.key, &observed.decisions),
-        wrong: problems(observed, &typed, state),
+        wrong: problems(observed, &typed, if is_intended_wait { State::Pending } else { state }),
         events: events(&observed.events),
         state,
         summary,
@@ -144,7 +147,7 @@ fn failed<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition> 
 }
 
 /// Returns the state on each cluster. Clusters that were chosen a moment ago have not reported yet.
-fn clusters(kind: &str, binding: &ResourceBinding) -> Vec<OnCluster> {
+pub(crate) fn clusters(kind: &str, binding: &ResourceBinding) -> Vec<OnCluster> {
     let reports = &binding.status.aggregated_status;
     if reports.is_empty() {
         return binding.spec.clusters.iter().map(|it| OnCluster::unreported(&it.name)).collect();
@@ -173,7 +176,7 @@ fn summary(
         );
     }
     if !observed.may_run {
-        return (State::HubOnly, "is the hub's own".to_owned());
+        return (State::HubOnly, "configures the hub".to_owned());
     }
     if typed.companion.is_some() && !clusters.is_empty() {
         let waiting = kogge_model::text::count(clusters.len(), "cluster");

@@ -3,8 +3,9 @@
 //! `kogge why` and the console show the result. The reasons are the unchanged messages of
 //! conditions and events on the hub. Reading order: `observed` is the input, `explain` evaluates it,
 //! `cluster` does this for an object on one cluster, `fleet_cluster` for a cluster itself, and
-//! `text` formats the result. `nodes` explains the decisions of node autoscalers, and `instances`
-//! the Kustomizations and HelmReleases that run once for each cluster. `dns` has the names of an object.
+//! `text` formats the result. `nodes` explains the decisions of node autoscalers, `instances`
+//! the Kustomizations and HelmReleases that run once for each cluster, and `owner` the others.
+//! `dns` has the names of an object.
 
 mod cluster;
 pub mod dns;
@@ -13,6 +14,7 @@ pub mod fleet_cluster;
 pub mod instances;
 pub mod nodes;
 mod observed;
+mod owner;
 pub mod reasons;
 #[cfg(test)]
 mod tests;
@@ -22,5 +24,6 @@ pub use self::{
     cluster::{OnCluster, State},
     explain::{Event, Explanation, Wait, explain},
     observed::{Observed, VolumeClaim, volume_claims},
+    owner::explain_owner,
     text::text,
 };

@@ -150,14 +150,14 @@ fn problems_and_unbound_volume_claims_are_listed() {
             "reason": "BuildFailed", "message": "web.yaml:3: unclosed bracket '{'"}]}});
     insta::assert_snapshot!(explained(&it), @r"
     deployment.apps/web -n shop is healthy on 0 of 2 clusters
-      from       Kustomization kogge-system/shop
-      placed     policy shop/all chose eu, us
-                 not on asia: excluded
-      eu         unhealthy, 0 of 1 ready: too slow
-      us         unknown, 0 of 1 ready: the cluster cannot be reached
-      waits for  persistentvolumeclaim/data: no volume is bound yet on eu
-      wrong      Kustomization kogge-system/shop: Ready is False: web.yaml:3: unclosed bracket '{' (BuildFailed)
-                 Available is False: available on 0 of 2 clusters (MinimumReplicasUnavailable)
+      from     Kustomization kogge-system/shop
+      placed   policy shop/all chose eu, us
+               not on asia: excluded
+      eu       unhealthy, 0 of 1 ready: too slow
+      us       unknown, 0 of 1 ready: the cluster cannot be reached
+      waiting  persistentvolumeclaim/data: no volume is bound yet on eu
+      wrong    Kustomization kogge-system/shop: Ready is False: web.yaml:3: unclosed bracket '{' (BuildFailed)
+               Available is False: available on 0 of 2 clusters (MinimumReplicasUnavailable)
     ");
 }
 
@@ -194,7 +194,7 @@ fn unplaced_object_is_explained() {
     ");
     let own = Observed { may_run: false, ..observed(Value::Null) };
     insta::assert_snapshot!(explained(&own), @r"
-    deployment.apps/web -n shop is the hub's own
+    deployment.apps/web -n shop configures the hub
       placed  on no cluster, regardless of policies
     ");
 }
@@ -345,4 +345,39 @@ fn volume_claims_are_read_from_the_pod_template() {
         {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}}}});
     assert_eq!(volume_claims(&workload), ["data"]);
     assert!(volume_claims(&json!({})).is_empty());
+}
+
+#[test]
+fn release_for_the_fleet_runs_where_its_templates_run() {
+    let binding = |kind: &str, items: Value| {
+        let resource =
+            json!({"apiVersion": "v1", "kind": kind, "namespace": "shop", "name": "web"});
+        let spec = json!({"resource": resource, "clusters": [{"name": "eu"}]});
+        kogge_api::read(&json!({"spec": spec, "status": {"aggregatedStatus": items}})).unwrap()
+    };
+    let applied = |cluster| item(cluster, "Current", "", &Value::Null);
+    let pods =
+        [item("eu", "Current", "", &json!({})), item("us", "Failed", "it crashes", &json!({}))];
+    let bindings =
+        [binding("ConfigMap", json!([applied("eu"), applied("us")])), binding("Pod", json!(pods))];
+    let key = kogge_api::kind::HELM_RELEASE.key("shop", "books");
+    let release = Observed { key, may_run: false, ..observed(Value::Null) };
+    insta::assert_snapshot!(text(&crate::explain_owner(&release, &bindings, now()), now()), @r"
+    helmrelease.helm.toolkit.fluxcd.io/books -n shop is unhealthy on 1 of 2 clusters
+      placed  as templates: policies place 2 objects
+      eu      healthy
+      us      unhealthy: pod/web -n shop: it crashes
+    ");
+}
+
+#[test]
+fn wait_for_a_stage_is_not_wrong() {
+    let wrong = |reason: &str| {
+        let conditions = json!([{"type": "FullyApplied", "status": "False", "reason": reason,
+            "lastTransitionTime": "2026-01-01T00:00:00Z"}]);
+        let items = json!([{"clusterName": "eu", "applied": false}]);
+        let object = json!({"status": {"conditions": [{"type": "Available", "status": "False"}]}});
+        explain(&Observed { object, ..observed(placed(&conditions, &items)) }, now()).wrong.len()
+    };
+    assert_eq!([wrong("WaitingForStage"), wrong("FullyAppliedFailed")], [0, 1]);
 }

@@ -28,7 +28,7 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
     lines.extend(explanation.clusters.iter().map(|it| (it.name.clone(), it.text())));
     lines.extend(explanation.dns.iter().map(|it| line("dns", &it.text())));
     lines.extend(lines_of("route", &explanation.routes));
-    lines.extend(lines_of("waits for", &explanation.waits_for));
+    lines.extend(lines_of("waiting", &explanation.waits_for));
     let waiting = explanation.waiting_pods.iter().map(WaitingPods::text);
     lines.extend(waiting.map(|it| line("nodes", &it)));
     lines.extend(lines_of("wrong", &explanation.wrong));

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_api::{Condition, ConditionStatus, Message, condition, reason, set_condition};
 use kogge_flux_core::{caveats, stages};
 use kogge_model::{
-    text::{count, cut, list},
+    text::{count, list, shorten},
     well_known::REQUESTED_AT,
 };
 use kogge_owners::owner::{Owner, OwnerStatus};
@@ -17,7 +17,7 @@ use super::decide::Plan;
 
 pub(super) const BY_POLICY: &str = "ByPolicy";
 
-/// The characters of an instance's message that its parent quotes.
+/// The bytes of an instance's message that its parent quotes.
 const MAX_QUOTED: usize = 500;
 const MOST_NAMED: usize = 5;
 const UNREPORTED: &str = "its instance has not reported yet";
@@ -100,29 +100,31 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
     unready.sort_by_key(|(cluster, (has_failed, _))| (!has_failed, instances[*cluster].is_ok()));
     let sum =
         format!("{} of {}", instances.len() - unready.len(), count(instances.len(), "cluster"));
-    let failed =
-        |why, message: Message| (ConditionStatus::False, why, message.after(&format!("{sum}; ")));
+    // The message quotes one cluster, and may end with its command. So the others come first.
+    let start = if unready.len() > 1 {
+        let names = list(unready.iter().map(|(name, _)| name), MOST_NAMED);
+        format!("up to date on {sum}, not on {names}; ")
+    } else {
+        format!("up to date on {sum}; ")
+    };
+    let failed = |why, message: Message| (ConditionStatus::False, why, message.after(&start));
     if let Some(message) = &plan.refusal {
         return failed(reason::NOT_ACTED_ON, message.into());
     }
     if let Some(message) = &plan.held {
         let failure = unready.first().filter(|(_, (has_failed, _))| *has_failed);
-        let start = failure
-            .map(|(cluster, (_, why))| format!("{cluster}: {}; ", cut(why, MAX_QUOTED, "...")));
+        let start =
+            failure.map(|(cluster, (_, why))| format!("{cluster}: {}; ", shorten(why, MAX_QUOTED)));
         return failed(condition::PRUNE_HELD, message.clone().after(&start.unwrap_or_default()));
     }
-    let Some(((cluster, (has_failed, message)), others)) = unready.split_first() else {
+    let Some((cluster, (has_failed, message))) = unready.first() else {
         if instances.is_empty() && !plan.is_idle {
             return failed(reason::NO_POLICY, (&plan.message).into());
         }
         return (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, sum.into());
     };
-    let mut message =
-        message.clone().reworded(|text| format!("{cluster}: {}", cut(text, MAX_QUOTED, "...")));
-    if !others.is_empty() {
-        let names = list(others.iter().map(|(name, _)| name), MOST_NAMED);
-        message.text.push_str(&format!("; also not ready: {names}"));
-    }
+    let message =
+        message.clone().reworded(|text| format!("{cluster}: {}", shorten(text, MAX_QUOTED)));
     if instances[*cluster].is_err() {
         failed(reason::INSTANCE_NOT_WRITTEN, message)
     } else if *has_failed {
@@ -130,11 +132,7 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
     } else {
         let own = stored(&instances[*cluster]).and_then(reason_at_gate);
         let why = plan.behind.get(*cluster).map(Wait::reason).or(own);
-        (
-            ConditionStatus::Unknown,
-            why.unwrap_or(reason::PROGRESSING),
-            message.after(&format!("{sum}; ")),
-        )
+        (ConditionStatus::Unknown, why.unwrap_or(reason::PROGRESSING), message.after(&start))
     }
 }
 
@@ -210,16 +208,16 @@ mod tests {
         check(Ok(instance("True", "", 2)), "True [v2] 2 of 2 clusters");
         check(
             Ok(instance("True", "", 1)),
-            "Unknown [] 1 of 2 clusters; b: its instance has not reported yet",
+            "Unknown [] up to date on 1 of 2 clusters; b: its instance has not reported yet",
         );
         check(
             Ok(instance("False", "InstallFailed", 2)),
-            "False [v2] 1 of 2 clusters; b: InstallFailed",
+            "False [v2] up to date on 1 of 2 clusters; b: InstallFailed",
         );
         check(
             Ok(instance("False", reason::DEPENDENCY_NOT_READY, 2)),
-            "Unknown [v2] 1 of 2 clusters; b: DependencyNotReady",
+            "Unknown [v2] up to date on 1 of 2 clusters; b: DependencyNotReady",
         );
-        check(Err("no label".into()), "False [] 1 of 2 clusters; b: no label");
+        check(Err("no label".into()), "False [] up to date on 1 of 2 clusters; b: no label");
     }
 }

@@ -103,7 +103,7 @@ fn system_warning(policy: &Value, spec: &PolicySpec) -> Option<String> {
 fn reserved_warning(namespace: &str) -> String {
     format!(
         "namespace {namespace} is reserved, so this policy places nothing; use a \
-         ClusterPropagationPolicy, or, to allow this one, run: {run}",
+         ClusterPropagationPolicy, or, to allow this one, an admin can run: {run}",
         run = command!("kubectl annotate namespace {} {}=false --overwrite", namespace, RESERVED)
     )
 }
@@ -119,7 +119,7 @@ fn overwrite_warning(
     (policies::overwrites(policy) && !is_allowed).then(|| {
         format!(
             "spec.conflictResolution: objects of other owners on a cluster stay as they are; to \
-             let policies of this namespace take them over, run: {run}",
+             let policies of this namespace take them over, an admin can run: {run}",
             run = command!("kubectl annotate namespace {} {}=true", namespace, ALLOW_OVERWRITE)
         )
     })

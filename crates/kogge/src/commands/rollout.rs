@@ -13,7 +13,7 @@ use kogge_api::{
 };
 use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, command, shell, text::Table, well_known::OPEN_UNTIL};
-use kogge_plan::{Approval, Request};
+use kogge_plan::{Action, Approval, Request};
 use serde_json::json;
 
 use self::request::{UndoArgs, send, undo};
@@ -112,6 +112,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
                 _ if output.is_data() => return Ok(()),
                 Phase::WaitingForApproval => (RolloutRequest::Approve, "The approval"),
                 Phase::Stopped => (RolloutRequest::Undo, "An undo"),
+                Phase::Undone if status.keeps_objects => {
+                    return show_kept_objects(rollout, &client, &status, out).await;
+                }
                 _ => return Ok(()),
             };
             match preview::plan(&client, &rollout.request(request, &status)).await {
@@ -166,10 +169,14 @@ impl RolloutName {
         let (resource, namespace) = self.locate(client).await?;
         let mut found = match client.get(&resource, &namespace, &self.name).await {
             Err(error) if error.is_not_found() => bail!(
-                "there is no rollout {}{}; to list them, run: kubectl get \
-                 stagedrollouts,clusterstagedrollouts -A",
+                "there is no rollout {}{}; to list them, run: {}",
                 self.arguments(),
-                kinds::similar_object(client, &resource, &namespace, &self.name).await
+                kinds::similar_object(client, &resource, &namespace, &self.name).await,
+                if self.cluster_wide {
+                    command!("kubectl get clusterstagedrollouts")
+                } else {
+                    command!("kubectl get stagedrollouts -n {}", namespace)
+                }
             ),
             found => found?,
         };
@@ -187,6 +194,30 @@ impl RolloutName {
             (false, namespace) => command!("{} -n {}", self.name, namespace),
         }
     }
+}
+
+/// An automatic undo deletes nothing. A plan shows whether the revision has added anything.
+async fn show_kept_objects(
+    rollout: &RolloutName,
+    client: &Client,
+    status: &RolloutStatus,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let plan = match preview::plan(client, &rollout.request(RolloutRequest::Undo, status)).await {
+        Ok(plan) => plan,
+        Err(error) => {
+            eprintln!("warning: {error:#}");
+            return Ok(());
+        }
+    };
+    let mut changes = plan.clusters.iter().flat_map(|it| &it.changes);
+    if plan.incomplete || changes.any(|it| it.action == Action::Delete) {
+        let revision = status.revision.to_string();
+        let undo = command!("kogge rollout undo {} --revision {}", rollout.arguments(), revision);
+        writeln!(out, "\nTo delete the objects that the revision has added: {undo}")?;
+        write!(out, "\nThat changes:\n{}", kogge_plan::text(&plan))?;
+    }
+    Ok(())
 }
 
 /// A final phase counts only in two reads in a row, since the hub may not have seen a change yet.
@@ -244,9 +275,6 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
     let (purpose, command) = match status.phase {
         Phase::WaitingForApproval => ("go on", "approve"),
         Phase::Stopped => ("roll back", "undo"),
-        Phase::Undone if status.keeps_objects => {
-            ("delete any objects that the revision has added", "undo")
-        }
         _ => return text,
     };
     let revision = status.revision;
@@ -282,6 +310,7 @@ fn state(status: &RolloutStatus, stage: usize) -> String {
     let is_undoing = status.phase == Phase::Undone && status.undo.is_some();
     match stage.cmp(&status.current_stage().unwrap_or(stage)) {
         std::cmp::Ordering::Less => "Passed".to_owned(),
+        _ if status.has_spared(&status.stages[stage].name) => "NotReached".to_owned(),
         std::cmp::Ordering::Equal if is_undoing => "Undoing".to_owned(),
         std::cmp::Ordering::Equal => format!("{:?}", status.phase),
         std::cmp::Ordering::Greater => "Pending".to_owned(),

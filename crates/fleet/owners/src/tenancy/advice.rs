@@ -37,7 +37,9 @@ pub fn no_account(identity: &Identity) -> String {
         return format!("spec.serviceAccountName is not a valid name: {why}");
     }
     let create = command!("kubectl create serviceaccount {} -n {}", name, namespace);
-    format!("ServiceAccount {namespace}/{name} does not exist; to create it, run: {create}")
+    format!(
+        "ServiceAccount {namespace}/{name} does not exist; to create it, an admin can run: {create}"
+    )
 }
 
 /// Names the rights that a ServiceAccount lacks. `None` if it lacks none.
@@ -61,7 +63,7 @@ fn lacks(identity: &Identity, refused: &[(Action<'_>, Remedy)]) -> Vec<String> {
         let resources = resources.into_iter().collect::<Vec<String>>().join(",");
         // A user who applies an object also has to delete it later.
         let needed = if verbs == ["get"] { "get" } else { "get,create,patch,delete" };
-        let run = |command: Command| format!("to allow it, run: {command}");
+        let run = |command: Command| format!("to allow it, an admin can run: {command}");
         let advice = match remedy {
             Remedy::TenantRole => run(bind_tenant(home, account)),
             Remedy::Role => run(grant(home, account, namespace, needed, &resources)),
@@ -200,11 +202,11 @@ mod tests {
         insta::assert_snapshot!(
             missing_rights(&[("patch", &maps, "shop"), ("create", &apps, "shop"), ("patch", &apps, "shop")]),
             @"ServiceAccount shop/default may not create or patch configmaps,deployments.apps in \
-              namespace shop; to allow it, run: kubectl create rolebinding shop-default -n shop \
+              namespace shop; to allow it, an admin can run: kubectl create rolebinding shop-default -n shop \
               --clusterrole=system:kogge:tenant --serviceaccount=shop:default"
         );
         let widgets = Resource::new("example.com", "v1", "Widget", "widgets", true);
-        insta::assert_snapshot!(missing_rights(&[("create", &widgets, "shop")]), @"ServiceAccount shop/default may not create widgets.example.com in namespace shop; to allow it, run: kubectl create role shop-default-widgets -n shop --verb=get,create,patch,delete --resource=widgets.example.com && kubectl create rolebinding shop-default-widgets -n shop --role=shop-default-widgets --serviceaccount=shop:default");
+        insta::assert_snapshot!(missing_rights(&[("create", &widgets, "shop")]), @"ServiceAccount shop/default may not create widgets.example.com in namespace shop; to allow it, an admin can run: kubectl create role shop-default-widgets -n shop --verb=get,create,patch,delete --resource=widgets.example.com && kubectl create rolebinding shop-default-widgets -n shop --role=shop-default-widgets --serviceaccount=shop:default");
         assert_eq!(missing_rights(&[]), "");
     }
 
@@ -234,7 +236,7 @@ mod tests {
     fn warning_grants_missing_rights_before_the_switch() {
         let maps = Resource::config_maps();
         let refused = actions(&[("patch", &maps, "bank"), ("delete", &maps, "bank")]);
-        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &refused), @r#"namespace shop is trusted, so this one still has admin rights in the fleet; to end that, follow these steps: (1) ServiceAccount shop/default may not delete or patch configmaps in namespace bank; to allow it, run: kubectl create role shop-default -n bank --verb=get,create,patch,delete --resource=configmaps && kubectl create rolebinding shop-default -n bank --role=shop-default --serviceaccount=shop:default; (2) when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
+        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &refused), @r#"namespace shop is trusted, so this one still has admin rights in the fleet; to end that, follow these steps: (1) ServiceAccount shop/default may not delete or patch configmaps in namespace bank; to allow it, an admin can run: kubectl create role shop-default -n bank --verb=get,create,patch,delete --resource=configmaps && kubectl create rolebinding shop-default -n bank --role=shop-default --serviceaccount=shop:default; (2) when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
         insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &[]), @r#"namespace shop is trusted, so this one still has admin rights in the fleet; ServiceAccount shop/default has the rights that this one needs; to end that, when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
         insta::assert_snapshot!(switch_source("shop"), @r#"namespace shop is trusted, so this GitRepository may still use the files and the SSH keys of the hub's machine; to end that, use a URL with https, or with ssh and a Secret, and then run: kogge trust shop --revoke"#);
     }

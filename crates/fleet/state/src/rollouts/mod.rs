@@ -177,7 +177,7 @@ impl Rollout {
         let subject = if has_turn { "stage" } else { "this cluster of stage" };
         let ObjectKey { kind, name, .. } = key;
         let cause = Message::from(format!(
-            "{kind} {name} {state}, and {subject} {stage} runs revision {revision}"
+            "{kind} {name} {state}, so {subject} {stage} lacks the newest change"
         ));
         match status.phase {
             Phase::WaitingForApproval => cause.to("go on", gate::rollout_command("approve", key)),

@@ -26,7 +26,7 @@ fn deployments() {
     check(done.clone(), "Current");
     let mut surging = done;
     surging["replicas"] = 3.into();
-    check(surging, "InProgress 1 old pod is left");
+    check(surging, "InProgress the new version has not replaced 1 old pod yet");
     check(
         json!({"observedGeneration": 2, "conditions": [{"type": "Progressing", "status": "False",
         "reason": "ProgressDeadlineExceeded", "message": "too slow"}]}),

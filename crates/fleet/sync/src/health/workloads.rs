@@ -1,6 +1,9 @@
 //! The health of workloads, from the counts of their pods.
 
-use kogge_model::object::{condition_in, group, number, text};
+use kogge_model::{
+    object::{condition_in, group, number, text},
+    text::count,
+};
 use serde_json::Value;
 
 use super::{Health, State, holds};
@@ -38,11 +41,17 @@ pub fn own_replicas(kind: &str, status: &Value) -> u32 {
     updated.max(count("availableReplicas").saturating_add(missing))
 }
 
-/// Reports pods of an older revision.
+/// Reports pods beyond the wanted number. The fault of a new pod may follow this text, so the old pods
+/// are not its subject.
 fn surplus(status: &Value, want: i64) -> Option<Health> {
     let extra = status["replicas"].as_i64().unwrap_or(0) - want;
-    let subject = if extra == 1 { "old pod is" } else { "old pods are" };
-    (extra > 0).then(|| Health::new(State::InProgress, format!("{extra} {subject} left")))
+    let is_update = status["updatedReplicas"].as_i64().is_some_and(|it| it < want + extra);
+    let message = if is_update {
+        format!("the new version has not replaced {} yet", count(extra, "old pod"))
+    } else {
+        format!("it still has {} too many", count(extra, "pod"))
+    };
+    (extra > 0).then(|| Health::new(State::InProgress, message))
 }
 
 pub(super) fn deployment(object: &Value) -> Health {

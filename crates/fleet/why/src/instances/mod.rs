@@ -75,10 +75,11 @@ pub fn explain(observed: &Observed) -> Explanation {
     }
     let (state, summary) = summary(fault, &clusters);
     let [waits, failures] = of_owners(observed);
-    let line = |status| {
-        let found = fault.filter(|it| it.status == status);
-        Vec::from_iter(found.map(|it| format!("{} ({})", it.message, it.reason)))
-    };
+    // The message of a wait may end with a command, which users paste.
+    let own_wait = fault.filter(|it| it.status == ConditionStatus::Unknown);
+    let own_wait = own_wait.map(|it| it.message.clone());
+    let own_failure = fault.filter(|it| it.status == ConditionStatus::False);
+    let own_failure = own_failure.map(|it| format!("{} ({})", it.message, it.reason));
     Explanation {
         object: ObjectKey { namespace: String::new(), ..observed.key.clone() }.to_string(),
         namespace: observed.key.namespace.clone(),
@@ -89,10 +90,10 @@ pub fn explain(observed: &Observed) -> Explanation {
         failover: None,
         dns: Vec::new(),
         routes: Vec::new(),
-        waits_for: [line(ConditionStatus::Unknown), waits].concat(),
+        waits_for: own_wait.into_iter().chain(waits).collect(),
         wait: first_wait(observed),
         waiting_pods: Vec::new(),
-        wrong: [line(ConditionStatus::False), failures].concat(),
+        wrong: own_failure.into_iter().chain(failures).collect(),
         events: events(&observed.events),
         clusters,
     }

@@ -288,7 +288,14 @@ fn rate_single(replicas: u32, fault: Option<Fault>) -> Gate {
 
 #[test]
 fn surge_of_a_rollout_is_no_desired_replica() {
-    assert_eq!(rate_single(2, None), Gate::new(Changing, "1 old pod is left"));
+    let replacing = Gate::new(Changing, "the new version has not replaced 1 old pod yet");
+    assert_eq!(rate_single(2, None), replacing);
+}
+
+#[test]
+fn long_reason_keeps_its_cause() {
+    let reason = format!("Helm upgrade failed: {}32MB is no quantity", "a step: ".repeat(100));
+    assert!(Gate::new(Changing, &reason).reason.ends_with("a step: 32MB is no quantity"));
 }
 
 #[test]

@@ -79,6 +79,9 @@ fn turn_back(seen: &Observed<'_>, status: &mut RolloutStatus) -> BTreeSet<String
             .iter()
             .map(|it| (it.clone(), stage.waiting.get(it).copied().unwrap_or(stage.revision)));
         stage.waiting = running.filter(|(_, revision)| *revision > stable).collect();
+        if stage.revision > stable {
+            status.undone_stages.push(stage.name.clone());
+        }
         stage.revision = stable;
     }
     status.progress = None;
@@ -185,6 +188,7 @@ fn take_turns(seen: &Observed<'_>, status: &mut RolloutStatus, is_busy: impl Fn(
 /// A new revision may never reach the later stages, so their clusters stop waiting for their turn.
 pub(super) fn end_turns(status: &mut RolloutStatus) {
     status.conditions.retain(|it| it.kind != ROLLED_BACK);
+    status.undone_stages.clear();
     for stage in &mut status.stages {
         stage.waiting.retain(|_, revision| *revision <= stage.revision);
     }

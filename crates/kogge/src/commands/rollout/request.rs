@@ -120,7 +120,7 @@ async fn ask(
     let handled =
         poll(PATIENCE, async || Ok(Some(rollout.status(client).await?).filter(is_handled))).await?;
     handled.context(
-        "the hub has stored the request, but has not acted on it yet; see: kogge doctor",
+        "the hub has stored the request, but has not acted on it yet; an admin can run: kogge doctor",
     )?;
     Ok(true)
 }

@@ -11,7 +11,8 @@ mod viewed;
 use std::io::Write;
 
 use anyhow::bail;
-use kogge_why::{Explanation, explain, text};
+use kogge_owners::owner::is_owner;
+use kogge_why::{Explanation, explain, explain_owner, text};
 
 use self::read::read;
 use crate::{
@@ -89,7 +90,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let observed = read(&client, &resource, name, namespace).await?;
             let stored = std::slice::from_ref(&observed.object);
             let dns = dns::read(&client, &observed.key, stored).await?;
-            Explanation { dns, ..explain(&observed, clock::now()) }
+            let explanation = if !observed.may_run && is_owner(&observed.key) {
+                let bindings = read::bindings_of_templates(&client, &observed.object).await?;
+                explain_owner(&observed, &bindings, clock::now())
+            } else {
+                explain(&observed, clock::now())
+            };
+            Explanation { dns, ..explanation }
         };
         args.output.write(&explanation, &text(&explanation, clock::now()), out)
     }

@@ -1,9 +1,11 @@
 //! Reads an object from the hub, with everything that its explanation depends on.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use kogge_api::{
-    kind::{BINDING, CLUSTER, KUSTOMIZATION},
+    kind::{BINDING, CLUSTER, CLUSTER_BINDING, KUSTOMIZATION},
     work::ResourceBinding,
 };
 use kogge_client::{Client, Error};
@@ -114,6 +116,23 @@ async fn binding(client: &Client, key: &ObjectKey) -> Result<Value, Error> {
         }
     }
     Ok(Value::Null)
+}
+
+/// Returns the bindings of the objects of a Kustomization or a HelmRelease, as far as the user may list them.
+pub(super) async fn bindings_of_templates(
+    client: &Client,
+    owner: &Value,
+) -> Result<Vec<ResourceBinding>, Error> {
+    let templates: BTreeSet<ObjectKey> = kogge_owners::lineage::inventory(owner).collect();
+    let namespaces: BTreeSet<&str> = templates.iter().map(|it| it.namespace.as_str()).collect();
+    let mut bindings = Vec::new();
+    for namespace in namespaces {
+        let kind = if namespace.is_empty() { CLUSTER_BINDING } else { BINDING };
+        let listed = super::instances::visible(client, &kind.resource(), namespace, "").await?;
+        let typed = listed.iter().filter_map(|it| ResourceBinding::deserialize(it).ok());
+        bindings.extend(typed.filter(|it| templates.contains(&it.spec.resource.key())));
+    }
+    Ok(bindings)
 }
 
 /// The number of Clusters that are requested at a time.

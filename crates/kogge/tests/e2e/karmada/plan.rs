@@ -125,7 +125,7 @@ fn a_plan_stays_within_the_rights_of_its_caller() {
         grant("get,patch", "deployments");
         assert!(!jane.kogge("plan -f plan.yaml -o json").ok().contains("member"));
         grant("get", "resourcebindings");
-        assert_has(&jane.kogge("plan -f plan.yaml").ok(), "image: (hidden)");
+        assert_has(&jane.kogge("plan -f plan.yaml").ok(), "image: changed (hidden");
         grant("get", "overridepolicies");
         assert_has(&jane.kogge("plan -f plan.yaml").ok(), "mirror.test/nginx:1.29");
 

@@ -89,7 +89,7 @@ fn waiting_stage_keeps_its_revision_through_restart_drift_and_scaling() {
     hub.shows(STATUS, "3 WaitingForApproval");
     canary.shows("get cm settings -o yaml", "blue");
     hub.shows("get resourcebinding web-deployment -o yaml", "waits for an approval");
-    assert!(hub.kogge("why deploy/web").ok().contains("stage rest runs revision 1"));
+    assert!(hub.kogge("why deploy/web").ok().contains("stage rest lacks the newest change"));
     let settings = rest.get("cm settings -o yaml");
     rig.restart();
     rest.delete("deploy web");

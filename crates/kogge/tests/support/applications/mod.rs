@@ -122,7 +122,7 @@ fn check_claims(fleet: &Stage) {
         assert!(output.contains(&line), "{output}");
     }
     let output = why("sts/database-primary");
-    let line = "waits for  persistentvolumeclaim/database-primary: no volume is bound yet on ";
+    let line = "waiting  persistentvolumeclaim/database-primary: no volume is bound yet on ";
     assert!(output.contains(line), "{output}");
     let output = why("deploy/frontend");
     assert!(output.contains("is healthy on 3 of 3 clusters"), "{output}");

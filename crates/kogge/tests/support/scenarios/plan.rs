@@ -127,7 +127,7 @@ pub fn run(hub: &Api, members: &[Api; 2]) {
     let label = "{apiVersion: cluster.karmada.io/v1alpha1, kind: Cluster, \
                  metadata: {name: member2, labels: {shop: edge}}}";
     assert_has(&fleet.check_apply(label), r#"image: "nginx:1" -> "mirror.test/nginx:1""#);
-    assert_has(&fleet.check_apply(&app("2", "hunter2")), "data.password: (hidden)");
+    assert_has(&fleet.check_apply(&app("2", "hunter2")), "data.password: changed (hidden");
 
     fleet.check_apply(&policy(
         &both,

@@ -33,7 +33,10 @@ fn frozen_cluster_gets_repairs_and_no_new_variable() {
     shop.cluster.apply(config_map("kogge-system", "variables", 2));
     shop.rig.pass_seconds(700);
     shop.shows_ready("app.member1", "WaitingForWindow: the new version waits until member1");
-    shop.shows_ready("app", "WaitingForWindow: 0 of 1 cluster; member1: the new version waits");
+    shop.shows_ready(
+        "app",
+        "WaitingForWindow: up to date on 0 of 1 cluster; member1: the new version waits",
+    );
     assert!(
         shop.hub
             .why("kustomization/app", "kogge-system")

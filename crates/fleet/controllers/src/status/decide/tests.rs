@@ -99,7 +99,7 @@ fn check_replicas(set: bool, divided: bool, replicas: Option<u32>, have: u32, wa
 #[test]
 fn default_replicas_are_left_to_the_cluster() {
     check_replicas(false, false, Some(1), 2, "Current");
-    check_replicas(true, false, Some(1), 2, "InProgress 1 old pod is left");
+    check_replicas(true, false, Some(1), 2, "InProgress it still has 1 pod too many");
     check_replicas(false, true, Some(3), 2, "InProgress 2 of 3 created");
     check_replicas(false, true, Some(2), 2, "Current");
 }

@@ -84,7 +84,7 @@ fn install(hub: &Api, dir: &Path, receiver: &str) {
         all += &(policy("HelmRelease", name, "") + &release(HOME, name, "shop", &spec));
     }
     apply(hub, &all);
-    ready(hub, HOME, "hr/cni", "InstanceFailed: 1 of 2 clusters");
+    ready(hub, HOME, "hr/cni", "InstanceFailed: up to date on 1 of 2 clusters");
     wait_ready(hub);
 }
 

@@ -60,7 +60,12 @@ pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Instances) {
     watch(hub, HOME, "hr/dns.member2", "{.status.lastHandledReconcileAt}", |it| it == "now");
 
     hub.label("cluster member2", "dns-");
-    ready(hub, HOME, "hr/dns", "PruneHeld: 2 of 2 clusters; the policy no longer selects member2");
+    ready(
+        hub,
+        HOME,
+        "hr/dns",
+        "PruneHeld: up to date on 2 of 2 clusters; the policy no longer selects member2",
+    );
     hub.annotate(format!("-n {HOME} hr dns"), "kogge.dev/approve-deletions=true");
     hub.wait_gone(["-n", HOME, "get", "hr", "dns.member2"]);
     assert_eq!(fleet.on_members(dns, ".data.greeting"), ["member1 on aws", ""]);
@@ -81,7 +86,7 @@ pub(super) fn failed_cluster_holds_only_its_own_dependents(fleet: &Instances) {
         hub,
         HOME,
         "hr/cni",
-        "False InstanceFailed: 1 of 2 clusters; member2: Helm install failed",
+        "False InstanceFailed: up to date on 1 of 2 clusters; member2: Helm install failed",
     );
     ready(
         hub,

@@ -118,6 +118,10 @@ impl Target {
         Ok(())
     }
 
+    pub fn has_context(&self, name: &str) -> bool {
+        self.load().is_ok_and(|it| it.server(Some(name)).is_ok())
+    }
+
     /// Returns the address of the hub.
     pub fn server(&self) -> anyhow::Result<String> {
         Ok(self.load()?.server(self.context.as_deref())?)

@@ -82,8 +82,27 @@ pub enum Fix {
 pub enum Command {
     /// The quoted arguments of kubectl. The report adds the flag for the finding's cluster.
     Kubectl(shell::Command),
+    /// kubectl for one object. The report can also name the object as the fleet view does.
+    On(Box<OnObject>),
     /// A quoted command line that is complete.
     Line(shell::Command),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OnObject {
+    /// One or more words, such as `rollout status`.
+    pub verb: String,
+    pub object: ObjectKey,
+    pub flags: Vec<String>,
+    /// The object's cluster, if the finding is one of the hub.
+    pub cluster: Option<String>,
+}
+
+impl OnObject {
+    pub(crate) fn arguments(&self) -> shell::Command {
+        let start = command!("{} {}", shell::Command::of(self.verb.split(' ')), self.object);
+        self.flags.iter().fold(start, |line, flag| command!("{} {}", line, flag))
+    }
 }
 
 impl Command {
@@ -94,8 +113,19 @@ impl Command {
 
     /// Returns `kubectl VERB OBJECT -n NAMESPACE FLAGS`, for the finding's cluster.
     pub fn on(verb: &str, object: &ObjectKey, flags: &[&str]) -> Self {
-        let start = command!("{} {}", shell::Command::of(verb.split(' ')), object);
-        Self::Kubectl(flags.iter().fold(start, |line, flag| command!("{} {}", line, flag)))
+        let flags = flags.iter().map(|it| (*it).to_owned()).collect();
+        let object = object.clone();
+        Self::On(Box::new(OnObject { verb: verb.to_owned(), object, flags, cluster: None }))
+    }
+
+    /// Returns `kubectl VERB OBJECT -n NAMESPACE` for a cluster that a finding of the hub names.
+    pub fn on_cluster(cluster: &str, verb: &str, object: &ObjectKey) -> Self {
+        Self::On(Box::new(OnObject {
+            verb: verb.to_owned(),
+            object: object.clone(),
+            flags: Vec::new(),
+            cluster: Some(cluster.to_owned()),
+        }))
     }
 
     /// Returns a complete command, such as `kogge why`.
@@ -106,13 +136,22 @@ impl Command {
     /// Returns the line with the context that `kogge kubeconfig` writes for a cluster. `None` stands
     /// for the hub.
     pub(crate) fn in_context(&self, cluster: Option<&str>) -> String {
-        let context = cluster.map(context_of);
-        let line = match (self, context) {
-            (Self::Line(line), _) => line.clone(),
-            (Self::Kubectl(rest), None) => command!("kubectl {}", rest),
-            (Self::Kubectl(rest), Some(it)) => command!("kubectl --context {} {}", it, rest),
+        let flag = self.cluster().or(cluster).map(|it| command!(" --context {}", context_of(it)));
+        self.with_flag(&flag.unwrap_or_default())
+    }
+
+    /// Returns the line. `flag` selects the server of kubectl, and starts with a space.
+    pub(crate) fn with_flag(&self, flag: &shell::Command) -> String {
+        let line = match self {
+            Self::Line(line) => line.clone(),
+            Self::Kubectl(rest) => command!("kubectl{} {}", flag, rest),
+            Self::On(on) => command!("kubectl{} {}", flag, on.arguments()),
         };
         line.into()
+    }
+
+    pub(crate) fn cluster(&self) -> Option<&str> {
+        if let Self::On(on) = self { on.cluster.as_deref() } else { None }
     }
 }
 

@@ -13,6 +13,7 @@ use serde::Serialize;
 use crate::kinds::POD;
 use crate::object::Object;
 use crate::packed::{List, Packed};
+use crate::route::Route;
 use crate::typed::Typed;
 
 /// Everything that rules may read.
@@ -52,6 +53,7 @@ pub struct Cluster {
     pub version: Option<String>,
     pub labels: Labels,
     pub ready: bool,
+    pub route: Route,
     /// The kinds that could not be read.
     pub unread: BTreeMap<Kind, Unread>,
     /// The objects by kind and group.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use kogge_api::{Condition, Kind, Unreadable, condition::READY, find_condition, fleet, kind};
-use kogge_checks::{Cluster, Object, Packed, Rule, Snapshot, Target, Typed, Unread, kinds};
+use kogge_checks::{Cluster, Object, Packed, Route, Rule, Snapshot, Target, Typed, Unread, kinds};
 use kogge_client::Client;
 use kogge_model::{glob::matches, text, well_known};
 
@@ -74,7 +74,7 @@ impl Request {
         };
         let mut kinds = of(Target::Cluster);
         let mut hub_kinds = of(Target::Hub);
-        hub_kinds.insert(kind::KUSTOMIZATION);
+        hub_kinds.extend([kind::HELM_RELEASE, kind::KUSTOMIZATION]);
         // Only the hub's Backups show whether a PVC has a copy.
         hub_kinds.extend(kinds.contains(&kinds::VOLUME_CLAIM).then_some(kind::BACKUP));
         if [kinds::POD, kinds::REPLICA_SET, kinds::JOB].iter().any(|it| kinds.contains(it)) {
@@ -219,6 +219,9 @@ impl Reader<'_> {
                 Ok(pages) => cluster.set_pages(kind, pages),
                 Err(failure) => failures.entry(failure).or_default().push(kind),
             }
+        }
+        if failures.contains_key(&Failure::NoProxy) {
+            cluster.route = Route::View;
         }
         for (failure, kinds) in failures {
             let unread = self.unread(&failure, &kinds);

@@ -13,9 +13,9 @@ mod who_can;
 use std::{fs, io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, anyhow, ensure};
-use kogge_checks::{Cluster, Exceptions, Group, Report, Rule, Snapshot, output, security};
+use kogge_checks::{Cluster, Exceptions, Group, Report, Route, Rule, Snapshot, output, security};
 use kogge_client::Client;
-use kogge_model::duration;
+use kogge_model::{duration, names::context_of};
 use kogge_survey::Request;
 
 pub use self::verdict::Failed;
@@ -170,9 +170,14 @@ async fn read_fleet(args: &Args, rules: &[&Rule]) -> anyhow::Result<(Client, Sna
         timeout: args.timeout,
         ..Request::for_rules(rules)
     };
-    let snapshot =
+    let mut snapshot =
         progress::show("Reading the clusters", kogge_survey::read(&hub, &request, clock::now()))
             .await?;
+    for cluster in snapshot.clusters.iter_mut().filter(|it| it.route == Route::Context) {
+        if !args.target.has_context(context_of(&cluster.name)) {
+            cluster.route = Route::Server(format!("{}/clusters/{}", access.server(), cluster.name));
+        }
+    }
     let mut objects = snapshot.clusters.iter().chain(&snapshot.hub).flat_map(Cluster::objects);
     if let Some(namespace) = &args.namespace
         && !objects.any(|it| it.namespace() == namespace)

@@ -141,6 +141,8 @@ pub fn findings(rule: &Rule, objects: &[Value]) -> Vec<Finding> {
 pub fn fix(rule: &Rule, objects: &[Value]) -> String {
     match findings(rule, objects).remove(0).fix {
         Fix::Run(Command::Kubectl(it) | Command::Line(it)) => it.into(),
+        Fix::Run(Command::On(it)) if it.cluster.is_none() => it.arguments().into(),
+        Fix::Run(on_cluster) => on_cluster.in_context(None),
         Fix::Patch(it) | Fix::PodSpec(it) => it.to_string(),
         other => format!("{other:?}"),
     }

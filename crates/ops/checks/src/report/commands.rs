@@ -1,21 +1,24 @@
-//! The commands of a finding. A change goes to the place where nothing reverts it.
+//! The commands of a finding. A change goes to the place where nothing reverts it, and each command
+//! takes a route that its reader has.
 
 use kogge_api::{
     flux::{Kustomization, SourceRef},
     kind::KUSTOMIZATION,
 };
-use kogge_model::{ObjectKey, object::pod_template_path};
+use kogge_model::{ObjectKey, object::pod_template_path, shell, well_known::KUSTOMIZATION_NAME};
 use serde_json::{Value, json};
 
-use super::origin::Origin;
-use crate::snapshot::{Cluster, Target};
+use super::origin::{self, Origin};
+use crate::snapshot::{Cluster, Snapshot, Target};
 use crate::{
     finding::{Command, Finding, Fix},
+    route::Route,
     title,
 };
 
 /// A finding with the facts that its commands depend on.
 pub(super) struct Site<'a> {
+    pub snapshot: &'a Snapshot,
     pub cluster: &'a Cluster,
     pub finding: &'a Finding,
     pub workload: &'a ObjectKey,
@@ -27,25 +30,65 @@ pub(super) struct Site<'a> {
 impl Site<'_> {
     pub fn show(&self) -> Option<String> {
         let default = || Command::on("get", &self.finding.object, &["-o", "yaml"]);
-        line(&self.finding.show.clone().unwrap_or_else(default), self.cluster.target, self.cluster)
+        self.line(&self.finding.show.clone().unwrap_or_else(default))
     }
 
     /// Returns the advice, and the command if there is one.
     pub fn fix(&self) -> (String, Option<String>) {
         let (note, command) = match &self.finding.fix {
             Fix::Advice => (String::new(), None),
-            Fix::Run(command) => (String::new(), self.here(command)),
+            Fix::Run(command) => match self.owner_that_reverts(command) {
+                Some(owner) => (self.source(&owner), None),
+                None => self.here(command),
+            },
             // The workload creates a deleted pod again, so the command must not name the workload.
             Fix::Delete if self.finding.object != *self.workload => {
-                (String::new(), self.here(&Command::on("delete", &self.finding.object, &[])))
+                self.here(&Command::on("delete", &self.finding.object, &[]))
             }
             _ => self.change(),
         };
         (format!("{} {note}", self.finding.advice).trim().to_owned(), command)
     }
 
-    fn here(&self, command: &Command) -> Option<String> {
-        line(command, self.cluster.target, self.cluster)
+    /// Returns the command, or else a note for a reader who cannot run it.
+    fn here(&self, command: &Command) -> (String, Option<String>) {
+        match (self.line(command), self.cluster_of(command)) {
+            (None, Some(cluster)) => {
+                let line = command.with_flag(&shell::Command::default());
+                (format!("An admin of cluster {cluster} can run there: {line}"), None)
+            }
+            (line, _) => (String::new(), line),
+        }
+    }
+
+    /// `None` for a command that runs on the hub.
+    fn cluster_of<'c>(&'c self, command: &'c Command) -> Option<&'c str> {
+        let own = (self.cluster.target == Target::Cluster).then_some(self.cluster.name.as_str());
+        command.cluster().or(own)
+    }
+
+    fn line(&self, command: &Command) -> Option<String> {
+        let Some(cluster) = self.cluster_of(command) else {
+            let has_server = self.cluster.target == Target::Hub;
+            return (has_server || matches!(command, Command::Line(_)))
+                .then(|| command.in_context(None));
+        };
+        let found = self.snapshot.clusters.iter().find(|it| it.name == cluster);
+        let route = found.map(|it| it.route.clone()).unwrap_or_default();
+        let is_of_instance = route == Route::View
+            && matches!(command, Command::On(on)
+                if origin::instance_with(self.snapshot, cluster, &on.object).is_some());
+        route.line(command, cluster, is_of_instance)
+    }
+
+    /// The Kustomization or the HelmRelease of the object that a command would edit.
+    fn owner_that_reverts(&self, command: &Command) -> Option<ObjectKey> {
+        let Command::On(on) = command else { return None };
+        let edits = ["edit", "patch"].contains(&on.verb.as_str());
+        match edits.then(|| origin::origin(self.snapshot, self.cluster, &on.object))? {
+            Origin::Flux { owner, .. } => Some(owner),
+            _ => None,
+        }
     }
 
     fn change(&self) -> (String, Option<String>) {
@@ -72,9 +115,9 @@ impl Site<'_> {
                 } else {
                     "Change it on the hub, since kogge reverts changes on a cluster."
                 };
-                (note.to_owned(), line(&command, Target::Hub, self.cluster))
+                (note.to_owned(), Some(command.in_context(None)))
             }
-            Origin::Hub | Origin::Cluster => (String::new(), self.here(&command)),
+            Origin::Hub | Origin::Cluster => self.here(&command),
         }
     }
 
@@ -97,24 +140,19 @@ impl Site<'_> {
 
     fn source(&self, owner: &ObjectKey) -> String {
         let is_release = owner.kind != KUSTOMIZATION.name;
+        let is_own = matches!(self.origin, Origin::Flux { owner: own, .. } if own == owner);
+        let stored = self.snapshot.hub.as_ref().and_then(|hub| hub.find(owner));
         let owner = title(owner);
         if is_release {
-            return format!("Change the chart or the values of {owner}, which installs it.");
+            let is_in_git = stored.is_some_and(|it| it.label(KUSTOMIZATION_NAME).is_some());
+            let change = if is_in_git { "In Git, change" } else { "Change" };
+            return format!("{change} the chart or the values of {owner}, which installs it.");
         }
-        let Some(spec) = self.owner.map(|it| &it.spec) else {
+        let Some(spec) = self.owner.filter(|_| is_own).map(|it| &it.spec) else {
             return format!("Change it in Git, since {owner} applies it.");
         };
         let path = if spec.path.is_empty() { "./" } else { &spec.path };
         let SourceRef { kind, name, .. } = &spec.source_ref;
         format!("Change it in {path} of {kind} {name}, since {owner} applies it.")
-    }
-}
-
-/// Returns a command line with the context that `kogge kubeconfig` writes for the cluster.
-fn line(command: &Command, target: Target, cluster: &Cluster) -> Option<String> {
-    match (command, target) {
-        (Command::Kubectl(_), Target::Manifests) => None,
-        (_, Target::Cluster) => Some(command.in_context(Some(&cluster.name))),
-        (_, Target::Hub | Target::Manifests) => Some(command.in_context(None)),
     }
 }

@@ -175,6 +175,7 @@ impl<'a> Folded<'a> {
 /// Returns a problem with the texts of an item, and without occurrences.
 fn problem(snapshot: &Snapshot, item: &Item<'_>) -> Problem {
     let site = Site {
+        snapshot,
         cluster: item.cluster,
         finding: &item.finding,
         workload: &item.workload,

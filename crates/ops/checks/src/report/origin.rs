@@ -3,10 +3,11 @@
 use jiff::Timestamp;
 use kogge_api::{
     Kind,
-    flux::{self, Kustomization},
+    flux::{self, Instance, Kustomization},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
+use kogge_sync::inventory::Id;
 
 use crate::kinds::{DEPLOYMENT, REPLICA_SET};
 use crate::object::Object;
@@ -65,6 +66,9 @@ pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &ObjectKey) ->
         }
         // The caller may see a cluster's pods and the hub's templates, but not the cluster's copies.
         (Target::Cluster, None) => {
+            if let Some(owner) = instance_with(snapshot, &cluster.name, key) {
+                return Origin::Flux { owner, on_hub: false };
+            }
             let template = snapshot.hub.as_ref().and_then(|it| it.find(key));
             (template, template.is_some())
         }
@@ -76,6 +80,25 @@ pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &ObjectKey) ->
         None if on_hub => Origin::Hub,
         None => Origin::Cluster,
     }
+}
+
+/// Returns the instance that has applied an object to a cluster, under its name on that cluster.
+pub(super) fn instance_with(
+    snapshot: &Snapshot,
+    cluster: &str,
+    key: &ObjectKey,
+) -> Option<ObjectKey> {
+    let hub = snapshot.hub.as_ref()?;
+    let id = Id::of_key(key).to_string();
+    let owners = [HELM_RELEASE, KUSTOMIZATION].into_iter().flat_map(|kind| hub.all(kind).iter());
+    owners.filter(|it| it.may_mention(&id)).find_map(|owner| {
+        let instance = Instance::of(owner).filter(|it| it.cluster == cluster)?;
+        // During a first install only the agent's report has the workloads.
+        let lists = ["/status/inventory/entries", "/status/workloads"];
+        let mut entries = lists.into_iter().flat_map(|it| object::items(owner, it));
+        let has_object = entries.any(|it| object::text(it, "/id") == id);
+        has_object.then(|| ObjectKey { name: instance.name.to_owned(), ..owner.key() })
+    })
 }
 
 fn flux_owner(object: &Object, kind: Kind) -> Option<ObjectKey> {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::kinds::{DEPLOYMENT, NODE, POD};
-use crate::{Fix, Group, Severity, fixture, output};
+use crate::{Fix, Group, Route, Severity, fixture, output};
 
 /// It reports the annotation `fault` of a pod.
 static CRASH: Rule = Rule {
@@ -155,6 +155,28 @@ fn a_change_goes_where_nothing_reverts_it() {
     assert_eq!(fix(&[("eu-1", &web(MANAGED, "x"))]), format!("kubectl {patch}"));
     let only_pods = [("eu-1", &*pod("web-abc-1", "x")), ("hub", &*deployment("", "x"))];
     assert_eq!(fix(&only_pods), format!("kubectl {patch}"));
+}
+
+#[test]
+fn commands_take_a_route_that_their_reader_has() {
+    let problem = |route: Route, hub: &str| {
+        let mut snapshot = fixture::fleet(&[("eu-1", &pod("web-abc-1", "x")), ("hub", hub)]);
+        snapshot.clusters[0].route = route;
+        run(&snapshot, &[&CRASH]).problems.remove(0)
+    };
+    let nothing = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}";
+    let admin = problem(Route::Server("https://hub/clusters/eu-1".into()), nothing);
+    assert!(admin.fix.unwrap().starts_with("kubectl --server https://hub/clusters/eu-1 patch"));
+    let tenant = problem(Route::View, nothing);
+    assert_eq!(tenant.show.unwrap(), "kubectl get pod/web-abc-1.eu-1 -n shop -o yaml");
+    assert!(tenant.fix.is_none() && tenant.advice.starts_with("An admin of cluster eu-1 can run"));
+
+    let instance = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease,
+        metadata: {name: web.eu-1, namespace: shop, labels: {kogge.dev/cluster: eu-1},
+          annotations: {kogge.dev/instance-home: shop}},
+        status: {inventory: {entries: [{id: shop_web_apps_Deployment}]}}}";
+    let tenant = problem(Route::View, instance);
+    assert!(tenant.advice.starts_with("Change the chart or the values of HelmRelease shop/web,"));
 }
 
 #[test]

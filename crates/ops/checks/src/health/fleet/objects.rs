@@ -2,7 +2,6 @@
 //! fields.
 
 use kogge_api::{condition, fleet::DeleteOn, kind::CLUSTER};
-use kogge_model::command;
 
 use crate::health::status::BASE;
 use crate::{Cluster, Command, Finding, Fix, Rule, Severity, Target};
@@ -46,7 +45,7 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
             let key = notice.key();
             let kubectl = |verb: &str| match notice.delete_on {
                 Some(DeleteOn::Hub) => Command::on(verb, &key, &[]),
-                _ => Command::Line(command!("kubectl --context {} {} {}", name, verb, key)),
+                _ => Command::on_cluster(name, verb, &key),
             };
             let fix = notice.delete_on.map_or(Fix::Advice, |_| Fix::Run(kubectl("delete")));
             let show = kubectl("get");

@@ -1,0 +1,61 @@
+//! Writes a command so that the reader of a report can run it.
+
+use kogge_model::command;
+
+use crate::finding::{Command, OnObject};
+
+/// The way in which the reader's kubectl reaches a cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Route {
+    /// The context that `kogge kubeconfig` writes.
+    #[default]
+    Context,
+    /// The reader lacks that context. This is the address of the cluster's API at the hub.
+    Server(String),
+    /// The reader may not use the cluster's API, and sees its objects only in the fleet view.
+    View,
+}
+
+/// The kinds that the fleet view has for every cluster.
+const VIEWED: [&str; 4] = ["EndpointSlice", "Node", "Pod", "ReplicaSet"];
+
+/// The kinds that the fleet view has if an instance has applied the object.
+const OF_INSTANCES: [&str; 9] = [
+    "ConfigMap",
+    "CronJob",
+    "DaemonSet",
+    "Deployment",
+    "Ingress",
+    "Job",
+    "PersistentVolumeClaim",
+    "Service",
+    "StatefulSet",
+];
+
+impl Route {
+    /// Returns `None` if the reader cannot run the command on that cluster.
+    pub(crate) fn line(
+        &self,
+        command: &Command,
+        cluster: &str,
+        is_of_instance: bool,
+    ) -> Option<String> {
+        match (self, command) {
+            (Self::Context, _) | (_, Command::Line(_)) => Some(command.in_context(Some(cluster))),
+            (Self::Server(url), _) => Some(command.with_flag(&command!(" --server {}", url))),
+            (Self::View, Command::On(on)) if is_in_view(on, is_of_instance) => {
+                let mut on = on.clone();
+                on.object.name = format!("{}.{cluster}", on.object.name);
+                Some(command!("kubectl {}", on.arguments()).into())
+            }
+            (Self::View, _) => None,
+        }
+    }
+}
+
+fn is_in_view(command: &OnObject, is_of_instance: bool) -> bool {
+    let kind = command.object.kind.as_str();
+    let reads = ["describe", "get", "logs", "rollout status"].contains(&command.verb.as_str());
+    reads && (VIEWED.contains(&kind) || is_of_instance && OF_INSTANCES.contains(&kind))
+        || command.verb == "delete" && kind == "Pod"
+}

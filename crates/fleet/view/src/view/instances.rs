@@ -1,6 +1,6 @@
 //! Finds the instances that have applied objects to clusters, from the hub's cache.
 //!
-//! Their workloads, Services, Ingresses and Gateways are read through as `NAME.CLUSTER`.
+//! Their workloads, ConfigMaps, PVCs, Services, Ingresses and Gateways are read through as `NAME.CLUSTER`.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,9 @@ use kogge_sync::{inventory::Id, live::owner_labels, ownership};
 use serde_json::Value;
 
 /// The group, the resource and the kind.
-const KINDS: [(&str, &str, &str); 8] = [
+const KINDS: [(&str, &str, &str); 10] = [
+    ("", "configmaps", "ConfigMap"),
+    ("", "persistentvolumeclaims", "PersistentVolumeClaim"),
     ("", "services", "Service"),
     ("apps", "daemonsets", "DaemonSet"),
     ("apps", "deployments", "Deployment"),

@@ -59,6 +59,8 @@ fn rename(object: &mut Value, kind: &str, cluster: &str) {
 fn narrow_selector(object: &mut Value, kind: &str, cluster: &str) {
     let Some(Value::Object(selector)) = object.pointer_mut("/spec/selector") else { return };
     let labels = match kind {
+        // The selector of a claim is about volumes.
+        "PersistentVolumeClaim" => None,
         "Service" | "ReplicationController" => Some(selector).filter(|it| !it.is_empty()),
         _ => selector.entry("matchLabels").or_insert_with(|| json!({})).as_object_mut(),
     };

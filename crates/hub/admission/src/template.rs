@@ -12,7 +12,7 @@ use kogge_apiserver::{
 };
 use kogge_controllers::deletions;
 use kogge_engine::{HUB_USER, bindings, cache::Cache};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, rbac::binds_role_of_hub};
 use kogge_state::{context::Context, policies::Policies, templates, works::desired::propagation};
 use kogge_sync::steered;
 use serde_json::Value;
@@ -123,6 +123,7 @@ pub(super) fn advise(
     if templates::is_template(cache, &key)
         && key.kind != "Namespace"
         && !super::consent::is_given(object)
+        && !binds_role_of_hub(object)
         && policies.select(object).is_none()
     {
         let binding = cache.binding(&key).filter(|_| !is_new);

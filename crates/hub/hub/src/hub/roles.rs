@@ -4,10 +4,15 @@
 //!
 //! The role for tenants adds policies and Flux's kinds to `admin`. It cannot write the Namespace:
 //! a tenant could pass that right on to a pod, and change the Pod Security level on a cluster.
-//! The role for on-call duty adds the verb `operate` to `view`.
+//! The role for on-call duty adds the verb `operate` to `view`, and the planner's the verb `plan`.
+//! The releaser writes releases, but not the policies and roles that limit them.
 
 use kogge_admission::on_call;
-use kogge_api::{dns, rollout, scaling, services};
+use kogge_api::{
+    dns,
+    kind::{GIT_REPOSITORY, HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY},
+    rollout, scaling, services,
+};
 use kogge_client::{Client, Error};
 use kogge_engine::bindings;
 use kogge_model::rbac::TENANT_ROLE;
@@ -71,7 +76,8 @@ pub(super) async fn create(client: &Client) -> Result<(), Error> {
         let rules = [rule(verbs, groups, resources)];
         part(&format!("system:kogge:{topic}-{role}"), &label_of(role), &rules)
     });
-    for role in parts.into_iter().chain(for_tenants()).chain(for_on_call()) {
+    let own = for_tenants().into_iter().chain(for_on_call()).chain(for_plans());
+    for role in parts.into_iter().chain(own).chain([for_releases()]) {
         match client.create(&roles, &role).await {
             Err(error) if !error.is_conflict() => return Err(error),
             _ => {}
@@ -88,17 +94,11 @@ fn for_tenants() -> [Value; 3] {
         rule(&verbs, &[services::GROUP], &["serviceexports", "serviceimports"]),
         rule(VIEW.verbs, &[bindings::GROUP], &["resourcebindings"]),
     ];
-    let selectors =
-        [label_of("admin").as_str(), TO_TENANT].map(|it| json!({"matchLabels": {it: "true"}}));
-    let role = json!({
-        "apiVersion": API_VERSION, "kind": "ClusterRole", "metadata": {"name": TENANT_ROLE},
-        "aggregationRule": {"clusterRoleSelectors": selectors},
-    });
     let artifacts = [rule(&verbs, ARTIFACT_GROUPS, ARTIFACTS)];
     [
         part("system:kogge:aggregate-to-tenant", TO_TENANT, &rules),
         part("system:kogge:artifacts-tenant", TO_TENANT, &artifacts),
-        role,
+        extended(TENANT_ROLE, "admin", TO_TENANT),
     ]
 }
 
@@ -117,13 +117,45 @@ fn for_on_call() -> [Value; 2] {
         &[policies::GROUP],
         &["clusterpropagationpolicies", "propagationpolicies"],
     ));
-    let selectors =
-        [label_of("view").as_str(), TO_ON_CALL].map(|it| json!({"matchLabels": {it: "true"}}));
-    let role = json!({
-        "apiVersion": API_VERSION, "kind": "ClusterRole", "metadata": {"name": "system:kogge:on-call"},
+    [
+        part("system:kogge:aggregate-to-on-call", TO_ON_CALL, &rules),
+        extended("system:kogge:on-call", "view", TO_ON_CALL),
+    ]
+}
+
+/// A plan shows a change on clusters only to those who may read its bindings and override policies.
+fn for_plans() -> [Value; 2] {
+    const TO_PLANNER: &str = "rbac.kogge.dev/aggregate-to-planner";
+    let rules = [
+        rule(&["plan"], &[GIT_REPOSITORY.group], &[GIT_REPOSITORY.plural]),
+        rule(VIEW.verbs, &[bindings::GROUP], &["resourcebindings"]),
+        rule(VIEW.verbs, &[policies::GROUP], &["overridepolicies", "propagationpolicies"]),
+    ];
+    [
+        part("system:kogge:aggregate-to-planner", TO_PLANNER, &rules),
+        extended("system:kogge:planner", "view", TO_PLANNER),
+    ]
+}
+
+/// Without PropagationPolicies, since a team could place a Job past its stages with one.
+fn for_releases() -> Value {
+    let verbs = [VIEW.verbs, EDIT.verbs].concat();
+    let kinds = [HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY];
+    let mut rules = Vec::from(kinds.map(|it| rule(&verbs, &[it.group], &[it.plural])));
+    rules.push(rule(&verbs, &[policies::GROUP], &["overridepolicies"]));
+    json!({
+        "apiVersion": API_VERSION, "kind": "ClusterRole",
+        "metadata": {"name": "system:kogge:releaser"}, "rules": rules,
+    })
+}
+
+/// A ClusterRole with the rules of the built-in role `base`, and of the parts with `label`.
+fn extended(name: &str, base: &str, label: &str) -> Value {
+    let selectors = [label_of(base).as_str(), label].map(|it| json!({"matchLabels": {it: "true"}}));
+    json!({
+        "apiVersion": API_VERSION, "kind": "ClusterRole", "metadata": {"name": name},
         "aggregationRule": {"clusterRoleSelectors": selectors},
-    });
-    [part("system:kogge:aggregate-to-on-call", TO_ON_CALL, &rules), role]
+    })
 }
 
 fn label_of(role: &str) -> String {

@@ -35,7 +35,11 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         |it: &ObjectKey| sandbox.applied.contains(it) || sandbox.originals.contains_key(it);
     for key in sandbox.templates().iter().filter(|it| reader.sees_placement(it)) {
         let seen = observed(&reader.copy, key);
-        let runs = desired.contains(key) || key.is_namespace();
+        let is_for_hub = || {
+            let stored = reader.copy.hub.cache.value(key);
+            stored.is_some_and(|it| kogge_model::rbac::binds_role_of_hub(&it))
+        };
+        let runs = desired.contains(key) || key.is_namespace() || is_for_hub();
         let is_old =
             |it: &String| placement(&observed(&reader.live, key), runs).as_ref() == Some(it);
         let message = placement(&seen, runs).filter(|it| is_written(key) || !is_old(it));

@@ -71,7 +71,10 @@ Examples:
 pub const INIT: &str = "\
 Examples:
   kogge init                      Write to the current directory
-  kogge init my-project           Write to my-project/, which is created";
+  kogge init my-project           Write to my-project/, which is created
+  kogge init --team ledger        Add a team to the fleet's repository, and ask for the details
+  kogge init --team ledger --repository https://github.com/example/ledger --group sso:ledger --environments staging,production
+                                  The same without questions";
 
 pub const APPLY: &str = "\
 Examples:

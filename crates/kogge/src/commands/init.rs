@@ -1,12 +1,19 @@
 //! `kogge init`: writes the files of a new project, `manifests/` and `scripts/apply.sh`.
+//!
+//! With `--team` it reads the `answers`, and writes the file of a `team`.
+
+mod answers;
+mod team;
 
 use std::{
     fs,
-    io::Write,
+    io::{self, IsTerminal as _, Write},
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail};
+
+use self::answers::{Flags, Team, Terminal};
 
 /// The files: path, mode and content.
 pub const FILES: [(&str, u32, &str); 4] = [
@@ -16,18 +23,30 @@ pub const FILES: [(&str, u32, &str); 4] = [
     ("scripts/apply.sh", 0o755, include_str!("../../templates/apply.sh")),
 ];
 
-/// Write example manifests and a script that applies them
+/// Write the files of a new project, or of a new team
 ///
 /// Writes a Namespace, a Deployment and a Service to manifests/, and scripts/apply.sh. Existing
 /// files are never overwritten.
+///
+/// With --team it writes fleet/teams/NAME.yaml instead, with the team's namespace, limits, roles,
+/// source, stages and alert. On a terminal it asks for the values that the flags lack.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Directory to write to; created if it is missing
     #[arg(default_value = ".")]
     directory: PathBuf,
+    #[command(flatten)]
+    team: Flags,
 }
 
 pub fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    if args.team.is_set() {
+        let mut input = io::stdin().lock();
+        let mut output = io::stderr();
+        let is_terminal = input.is_terminal();
+        let terminal = is_terminal.then_some(Terminal { input: &mut input, output: &mut output });
+        return team::run(&Team::read(&args.team, terminal)?, &args.directory, out);
+    }
     write_files(&args.directory)?;
     for (path, ..) in FILES {
         writeln!(out, "{}", args.directory.join(path).display())?;

@@ -80,11 +80,11 @@ impl Console {
     }
 }
 
-fn location(response: &str) -> Option<&str> {
+pub fn location(response: &str) -> Option<&str> {
     response.lines().find_map(|it| it.strip_prefix("location: "))
 }
 
-fn field(page: &str, name: &str) -> String {
+pub fn field(page: &str, name: &str) -> String {
     let (_, rest) = page.split_once(&format!(r#"name="{name}" value=""#)).expect(page);
     format!("{name}={}", rest.split('"').next().unwrap())
 }

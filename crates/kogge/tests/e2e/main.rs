@@ -54,6 +54,7 @@ mod secrets;
 mod single_clusters;
 mod staged_commits;
 mod standby;
+mod teams;
 mod tenants;
 mod up;
 mod view;

@@ -206,3 +206,16 @@ fn undo_replaces_the_pod_of_a_stateful_set_that_never_became_ready() {
         assert_eq!(shop.uid("pod db-0"), sound);
     });
 }
+
+#[test]
+fn first_release_of_a_team_waits_even_if_it_arrives_with_the_rollout() {
+    let shop = Shop::on(kogge_rig::Rig::up(2), &[("app", web("1"))]);
+    shop.rig.pass_seconds(15);
+    let rollout = format!(
+        "{{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {{name: all}},
+          spec: {{stages: [{{{CANARY}}}, {{name: production, approval: true}}]}}}}\n"
+    );
+    shop.hub.apply(rollout + &policy("app", "", "") + &kustomization("app", "shop", "app", ""));
+    reports(&shop, WAITS);
+    assert_eq!(names(&shop, "deployments"), ["web", ""]);
+}

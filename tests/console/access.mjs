@@ -58,8 +58,7 @@ test("forged requests change nothing", async () => {
 
 test("a reader of one namespace sees only that, and no action", async () => {
   const page = await signIn("rob", "view", "/ui");
-  assert.deepEqual(await texts(page, ".sidebar nav a"), ["Workloads", "Browse"]);
-  await page.fill("[name=namespace]", "shop");
+  assert.deepEqual(await texts(page, ".sidebar nav a"), ["Applications", "Workloads", "Browse"]);
   await page.getByRole("link", { name: "checkout" }).click();
   await shows(page, ".tree", "ReplicaSet");
   assert.deepEqual(await texts(page, ".head .button"), []);

@@ -168,7 +168,7 @@ test("an approval covers only the deletions that it showed", async () => {
   assert.match(page.faults.pop(), /status of 409/);
   await shows(page, "tr", "deletedService");
   await shows(page, "ins", "approve-deletions: only-");
-  await shows(page, "del", "delete service/web -n my-project");
+  await shows(page, ".plan .part", "delete service/web -n my-project");
   await fleet.kubectl("get configmap flag-11 -n my-project");
   await confirm();
   await fleet.prints("get configmap/flag-11 service/web -n my-project --ignore-not-found", "");
@@ -190,7 +190,7 @@ test("a stage is approved", async () => {
   await phase("WaitingForApproval");
   await page.goto("/ui/");
   await page.locator(".holds li", { hasText: "stage all" }).getByText("Review").click();
-  await shows(page, "ins", "create configmap/staged");
+  await shows(page, ".plan .part", "create configmap/staged");
   await confirm();
   await phase("Complete");
 });

@@ -14,7 +14,7 @@ test("each release has its version and health on each cluster", async () => {
   await page.goto("/ui/add-ons");
   await shows(page, "tbody tr:first-child", /^cni.*unhealthy on 1 of 2 clustershealthy1.0.0unhealthy$/);
   await shows(page, "tbody tr", /^dns.*healthy on 2 of 2 clustershealthy1.0.0healthy1.0.0$/);
-  await shows(page, "main .notice", /^cni on member2: .*refused here/);
+  await shows(page, "main .notice", /^cni fails on member2.*refused here/);
   await audit(page, "add-ons-problems");
 });
 

@@ -64,12 +64,12 @@ test("an approval and an undo show their commits and their changes", async () =>
   assert.match(status, change);
   await page.goto(PAYMENTS);
   await follow("Review");
-  await shows(page, ".plan", change);
+  await shows(page, ".plan", /New commits.*by invoice \(Ada\).*member2.*member7.*- .*3\.0\.0.*\+ .*3\.1\.0/s);
   await audit(page, "approve-commit");
   await confirm();
   await shows(page, ".pipeline", "productionpassed");
   await follow("Undo");
-  await shows(page, ".plan", /to take back.*by invoice.*3\.1\.0" -> ".*3\.0\.0"/s);
+  await shows(page, ".plan", /to take back.*by invoice.*- .*3\.1\.0.*\+ .*3\.0\.0/s);
   await audit(page, "undo");
   await confirm();
   await shows(page, "tr", /^member1staging.*healthy.*A first version/);
@@ -136,7 +136,6 @@ test("a developer sees the commit and the health in her namespace, and nothing e
   await jane.fill("[name=token]", await fleet.kubectl("create token jane"));
   await jane.keyboard.press("Enter");
   await shows(jane, "#live", "live");
-  await jane.fill("[name=namespace]", "payments");
   await shows(jane, "tr", /^paymentsDeployment in paymentsunhealthy/);
   assert.equal(await jane.locator("tbody tr").count(), 1);
   await jane.goto(workload("payments", "payments"));

@@ -30,18 +30,18 @@ test("the menu leads to each problem of the demo", async () => {
   await shows(page, "#held", "search");
   await shows(page, ".rows li", /invoices.*unhealthy/);
   await audit(page, "demo");
-  for (const [section, selector, text] of [
-    ["Releases", "tr", "cache"],
-    ["Upgrade", ".obstacle", "storefront"],
-    ["Resilience", "tr", /region=eu.*outage/],
-    ["Rollouts", "tr", /search.*WaitingForApproval/],
+  for (const [names, selector, text] of [
+    [["Applications", "Releases"], "tr", "cache"],
+    [["Upgrade"], ".obstacle", "storefront"],
+    [["Resilience"], "tr", /region=eu.*outage/],
+    [["Applications", "Rollouts"], "tr", /search.*waits for an approval/],
   ]) {
-    await follow(section);
+    for (const name of names) await follow(name);
     await shows(page, selector, text);
-    await audit(page, section.toLowerCase());
+    await audit(page, names.at(-1).toLowerCase());
   }
-  await page.locator(".holds li", { hasText: "search" }).getByText("Review").click();
-  await confirm(/search:2\.3\.0.*search:2\.4\.0/, "approve-stage");
+  await page.locator("tr", { hasText: "search" }).getByText("Review").click();
+  await confirm(/search:2\.3\.0.*search:2\.4\.0/s, "approve-stage");
   await fleet.prints("get stagedrollout search -n search -ojsonpath={.status.phase}", "Complete");
   await follow("Resilience");
   await follow("region=eu");

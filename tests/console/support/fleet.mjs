@@ -67,7 +67,15 @@ export class Fleet {
   static async up(...flags) {
     const dir = newDirectory();
     const args = ["up", "--port=0", "--data-dir", dir, ...flags];
-    return Object.assign(new Fleet(), { dir }, await start(args, LINK));
+    return Object.assign(new Fleet(), { dir, args }, await start(args, LINK));
+  }
+
+  /** Starts the fleet of `up` again, with the mark that a restore leaves. */
+  async restartInRecovery() {
+    await this.stop();
+    const mark = { since: new Date().toISOString(), why: "the hub was restored" };
+    fs.writeFileSync(join(this.dir, "hub", "recovering.json"), JSON.stringify(mark));
+    Object.assign(this, await start(this.args, LINK));
   }
 
   /** A hub without clusters. `url` is that of `/ui`. */

@@ -26,5 +26,5 @@ pub use self::{
     plan::{Action, Change, Clusters, Commit, Commits, Hook, Plan},
     print::{markdown, overview, text},
     request::{Approval, Files, Manifest, PATH, Request, Revision},
-    sections::list,
+    sections::{Section, changes, list, problems, summary},
 };

@@ -23,7 +23,7 @@ const TEXT_LINES: usize = 40;
 /// Longer texts are not compared line by line, since that takes quadratic time.
 const COMPARED_LINES: usize = 10_000;
 
-pub(crate) struct Section {
+pub struct Section {
     pub title: String,
     pub lines: Vec<String>,
 }
@@ -34,7 +34,7 @@ pub fn list(names: &[String]) -> String {
 }
 
 /// The revisions, and the changes on the hub and on clusters.
-pub(crate) fn changes(plan: &Plan) -> Vec<Section> {
+pub fn changes(plan: &Plan) -> Vec<Section> {
     let on_clusters: BTreeSet<_> =
         plan.clusters.iter().flat_map(|it| &it.changes).map(|it| &it.object).collect();
     let hub_only = plan.hub.iter().filter(|it| !on_clusters.contains(&it.object));
@@ -121,7 +121,7 @@ fn loss_summary(loss: &Loss) -> String {
     )
 }
 
-pub(crate) fn problems(plan: &Plan) -> Vec<Section> {
+pub fn problems(plan: &Plan) -> Vec<Section> {
     let all = [
         section("Warnings", plan.warnings.iter().flat_map(remark)),
         section("Data that will be deleted", deleted_data(plan)),
@@ -142,7 +142,7 @@ fn deleted_data(plan: &Plan) -> impl Iterator<Item = String> {
 }
 
 /// Counts the changes. The result has no text of users.
-pub(crate) fn summary(plan: &Plan) -> String {
+pub fn summary(plan: &Plan) -> String {
     let number = |wanted: &dyn Fn(&Change) -> bool| -> usize {
         let all = plan.clusters.iter();
         all.map(|clusters| {

@@ -1,5 +1,6 @@
 //! The console in headless Chromium. Each test runs a script of `tests/console`.
 
+mod causes;
 mod teams;
 
 #[test]
@@ -35,6 +36,11 @@ fn page_of_backups_has_the_text_of_its_command_and_commands_that_work() {
 #[test]
 fn application_has_one_page_from_its_commit_to_its_pods() {
     kogge_testkit::browser::run("applications.mjs", None);
+}
+
+#[test]
+fn bad_day_has_one_ranked_banner_for_each_cause() {
+    kogge_testkit::browser::run("bad-day.mjs", None);
 }
 
 #[test]

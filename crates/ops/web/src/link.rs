@@ -82,6 +82,11 @@ pub fn application(key: &ObjectKey) -> String {
     if kinds::is_owner(key) { format!("/ui/applications/{}", path(key)) } else { object(key) }
 }
 
+/// Returns the page that explains a problem of an object.
+pub fn problem(key: &ObjectKey) -> String {
+    if kinds::is_owner(key) { application(key) } else { to(key) }
+}
+
 /// Returns the page that has offered an action: the application in the parameter `from`, or else
 /// that of the object.
 pub fn origin(key: &ObjectKey, params: &Params) -> String {

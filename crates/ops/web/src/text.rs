@@ -1,10 +1,12 @@
 //! Small conversions of text: patterns, hashes, and commands for a shell.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+pub use kogge_model::text::shorten;
 use kogge_model::{command, glob, shell::Command, text::cut};
 use ring::digest::{SHA256, digest};
 
-pub fn shorten(text: &str, most: usize) -> String {
+/// Keeps the start of a text. A message needs [`shorten`], which also keeps its cause.
+pub fn start_of(text: &str, most: usize) -> String {
     cut(text, most, "…")
 }
 

@@ -7,14 +7,13 @@ use http::StatusCode;
 use jiff::Timestamp;
 use kogge_model::{ObjectKey, command, text::list};
 use maud::{Markup, html};
-use serde_json::Value;
 
 use super::{
     Action,
     plan::{Plan, Request, Write},
 };
 use crate::{
-    data::{Visit, api},
+    data::Visit,
     link::{self, Params},
     problem::{Problem, Result},
     rows::Tone,
@@ -26,7 +25,7 @@ const OUTDATED: &str =
     "Nothing was changed, since the effect differs from your preview. Check it again.";
 
 const RECOVERING: &str = "The hub is in recovery. It stores this change, but places, moves and \
-    deletes nothing until you run kogge recovery end.";
+    deletes nothing until an administrator ends the recovery.";
 
 pub enum Submitted {
     /// The hub has all writes, and the clusters follow later. The next page shows this notice.
@@ -69,18 +68,13 @@ pub async fn submit(
         write.apply(visit).await.map_err(|it| with_rest(it, writes, done))?;
     }
     let label = confirmation.action.label();
-    Ok(Submitted::Stored(if is_recovering(visit).await {
+    Ok(Submitted::Stored(if visit.is_recovering().await {
         parts::notice(Tone::Warn, RECOVERING)
     } else {
         let text =
             format!("{label}: the hub has stored the request. Follow its effect on this page.");
         parts::notice(Tone::Busy, text)
     }))
-}
-
-/// Returns `false` for a user who may not read that state.
-async fn is_recovering(visit: &Visit) -> bool {
-    api::get::<Value>(visit.client(), "/kogge/v1/recovery").await.is_ok_and(|it| it.is_object())
 }
 
 /// Names both parts of an action that has failed after `done` of its writes.
@@ -114,7 +108,7 @@ impl Confirmation {
         if plan.command.is_empty() {
             plan.command = command!("kubectl get {}", key).into();
         }
-        plan.warnings.extend(is_recovering(visit).await.then(|| RECOVERING.to_owned()));
+        plan.warnings.extend(visit.is_recovering().await.then(|| RECOVERING.to_owned()));
         let differences = dry_run(visit, &mut plan).await.unwrap_or_else(|refusal| {
             plan.writes.clear();
             parts::problem(&refusal)

@@ -31,7 +31,7 @@ pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
         return Ok(Plan::nothing(Markup::default(), SUSPENDED));
     }
     let mut keys = vec![(*key).clone()];
-    if let Some(source) = row.source
+    if let Some(source) = row.source.filter(|_| kind::KUSTOMIZATION.matches(key))
         && Action::Sync.is_allowed(visit, &source).await?
         && visit.get(&source).await.optional()?.is_some_and(|it| it["spec"]["suspend"] != true)
     {

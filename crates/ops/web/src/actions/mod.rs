@@ -22,8 +22,11 @@ use kogge_api::{kind, rollout::RolloutRequest};
 use kogge_model::ObjectKey;
 use maud::{Markup, html};
 
-pub use self::confirm::{Submitted, page, submit};
 use self::plan::{Plan, Request};
+pub use self::{
+    confirm::{Submitted, page, submit},
+    stages::{approval, changes, rollout_command},
+};
 use crate::{data::Visit, kinds, problem::Result};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,7 +152,7 @@ pub async fn buttons(visit: &Visit, key: &ObjectKey, actions: &[Action]) -> Resu
     }
     Ok(html! {
         @for it in allowed {
-            a.button href=(visit.action(&it.name(), key, "")) { (it.label()) }
+            a.button.primary[*it == Action::Approve] href=(visit.action(&it.name(), key, "")) { (it.label()) }
         }
     })
 }

@@ -4,7 +4,7 @@ use http::{Method, Response, header};
 use jiff::Timestamp;
 use kogge_model::ObjectKey;
 use kogge_sync::strip::strip;
-use maud::{Markup, html};
+use maud::Markup;
 use serde_json::Value;
 
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     link::Params,
     problem::Result,
     rows::{Tone, workload},
-    ui::{parts, yaml},
+    ui::{diff, parts, yaml},
 };
 
 const MERGE_PATCH: &str = "application/merge-patch+json";
@@ -149,10 +149,10 @@ impl Write {
     }
 }
 
-/// The changes on each cluster, as `kogge plan` prints them.
+/// The changes on each cluster, as `kogge plan` finds them.
 pub(super) async fn on_clusters(visit: &Visit, request: &kogge_plan::Request) -> Markup {
     let Ok(plan) = api::plan(visit.client(), request).await else {
         return parts::notice(Tone::Warn, "The hub could not list the changes on the clusters.");
     };
-    html! { div.part { h3 { "On the clusters" } } (parts::plan(&plan)) }
+    diff::plan(plan)
 }

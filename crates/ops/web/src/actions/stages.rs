@@ -2,7 +2,7 @@
 
 use kogge_api::{
     read,
-    rollout::{RolloutRequest, RolloutStatus, StagedRollout},
+    rollout::{Phase, RolloutRequest, RolloutStatus, StagedRollout},
 };
 use kogge_model::{ObjectKey, command, object, shell::Command};
 use kogge_plan::Approval;
@@ -75,6 +75,11 @@ fn summary(asked: RolloutRequest, status: &RolloutStatus) -> String {
             "Stage {stage} passes {revision} without its health gate, its checks and its soak time."
         ),
         RolloutRequest::Retry => format!("The first stage gets {revision} again."),
+        RolloutRequest::Undo if status.phase == Phase::Undone => {
+            format!(
+                "The hub has undone {revision} already. The objects that it had added are deleted."
+            )
+        }
         RolloutRequest::Undo => {
             format!("All stages return to the revision from before {revision}, at once.")
         }

@@ -31,6 +31,8 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'+')
     .remove(b'=');
 
+pub const RECOVERY_PATH: &str = "/kogge/v1/recovery";
+
 pub const JSON: &str = "application/json";
 /// The columns that kubectl prints.
 pub const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";

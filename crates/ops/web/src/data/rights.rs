@@ -37,10 +37,10 @@ impl Rights {
         })
     }
 
-    pub fn allow_path(&self, path: &str) -> bool {
+    pub fn allow_path(&self, verb: &str, path: &str) -> bool {
         let covers =
             |url: &String| url.strip_suffix('*').map_or(url == path, |it| path.starts_with(it));
-        self.non_resource_rules.iter().any(|it| has(&it.verbs, "get") && it.urls.iter().any(covers))
+        self.non_resource_rules.iter().any(|it| has(&it.verbs, verb) && it.urls.iter().any(covers))
     }
 }
 

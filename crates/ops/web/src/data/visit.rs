@@ -101,6 +101,11 @@ impl Visit {
         self.viewer.rights(namespace).await
     }
 
+    /// Returns `false` for a user who may not read that state.
+    pub async fn is_recovering(&self) -> bool {
+        api::get::<Value>(self.client(), api::RECOVERY_PATH).await.is_ok_and(|it| it.is_object())
+    }
+
     pub async fn resource(&self, key: &ObjectKey) -> Result<Resource> {
         api::with_timeout(async {
             Ok(self.client().resource_of_kind(&key.group, &key.kind).await?)

@@ -3,6 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{
+    Condition,
+    condition::HUB_RECOVERING,
     fleet::{self, SyncMode},
     kind, read,
 };
@@ -14,7 +16,7 @@ use maud::{Markup, html};
 use super::{gossip, holds};
 use crate::{
     actions::{self, Action},
-    data::{Query, Row as _, Visit},
+    data::{Query, Row as _, Visit, api::RECOVERY_PATH},
     link,
     problem::{Optional as _, Result},
     rows::{Cluster, Node, Pod, Tone, Usage},
@@ -43,14 +45,21 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         Some(nodes) => super::decisions::nodes(visit, nodes).await?,
         None => Markup::default(),
     };
+    // The advice of a condition is for users who may follow it.
+    let may_act = Action::Drain.is_allowed(visit, &key).await?;
+    let may_end_recovery = visit.rights("").await?.allow_path("post", RECOVERY_PATH);
+    let message = |it: &Condition| {
+        let may_follow = if it.kind == HUB_RECOVERING { may_end_recovery } else { may_act };
+        if may_follow { it.message.clone() } else { it.cause().to_owned() }
+    };
     let problems = typed.status.conditions.iter().filter(|it| is_problem(it));
+    let problems: Vec<String> =
+        problems.filter(|it| !it.kind.ends_with("Held")).map(message).collect();
     let body = html! {
         (held)
-        @for it in problems.filter(|it| !it.kind.ends_with("Held")) {
-            (parts::notice(cluster.status.tone, &it.message))
-        }
+        @if !problems.is_empty() { (parts::notice(cluster.status.tone, problems.join("\n"))) }
         @for it in restrictions(&typed.status.conditions) {
-            (parts::notice(Tone::Busy, format!("{}: {}", it.kind, it.message)))
+            (parts::notice(Tone::Busy, format!("{}: {}", it.kind, message(it))))
         }
         @if !cluster.is_ready {
             p.muted { "The figures below are those of its last report." }

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use crate::{
     data::Visit,
     link,
-    rows::{Commit, GitObject, Tone, short_revision},
+    rows::{Catalog, Commit, GitObject, Status, Tone, short_revision},
     ui::parts,
 };
 
@@ -27,16 +27,17 @@ impl<'a> Entry<'a> {
     }
 }
 
-pub fn list(visit: &Visit, commits: &[Entry<'_>]) -> Markup {
+pub fn list(visit: &Visit, catalog: &Catalog, commits: &[Entry<'_>]) -> Markup {
     html! {
         @if commits.is_empty() { (parts::empty("The hub has not recorded a commit yet.", "")) }
         ol.commits {
             @for Entry { owner, commit: it, places } in commits {
-                li.(it.status.tone.class()) {
+                @let status = status(catalog, owner, it);
+                li.(status.tone.class()) {
                     p {
                         b { (it.subject) }
                         " "
-                        (it.status)
+                        (status)
                     }
                     p.facts {
                         code { (short_revision(&it.revision)) }
@@ -48,6 +49,27 @@ pub fn list(visit: &Visit, commits: &[Entry<'_>]) -> Markup {
                 }
             }
         }
+    }
+}
+
+/// An owner has applied a commit even if its rollout then holds it back, or undoes it.
+fn status(catalog: &Catalog, owner: &GitObject, commit: &Commit) -> Status {
+    let rollout = catalog.owner(&owner.key).and_then(|it| catalog.rollout_around(it));
+    let Some(rollout) = rollout.filter(|_| !commit.status.tone.is_problem()) else {
+        return commit.status.clone();
+    };
+    let is_on_hub = owner.cluster.is_none();
+    let runs = |number: u32| rollout.status.running().any(|it| it == number);
+    if rollout.is_trying(&commit.revision) && (is_on_hub || rollout.status.phase.is_final()) {
+        rollout.state_with(catalog.failing_rollouts().contains(&rollout.key))
+    } else if is_on_hub
+        && commit.status.tone == Tone::Idle
+        && !rollout.is_complete()
+        && rollout.commits_in(&commit.revision).any(|it| runs(it.revision))
+    {
+        Status::new(Tone::Good, "still runs")
+    } else {
+        commit.status.clone()
     }
 }
 

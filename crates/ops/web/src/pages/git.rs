@@ -18,12 +18,13 @@ use crate::{
     data::{Query, Row as _, Rows, Visit},
     kinds, link,
     problem::{Optional as _, Result},
-    rows::{Binding, GitObject, Hold, Owner, Tone},
+    rows::{Binding, Catalog, GitObject, Hold, Owner, Tone},
     text::{self, contains_all},
     ui::{
         Page, Paged, Section, form,
         parts::{self, card},
         tables,
+        tabs::View,
         tree::Branch,
     },
 };
@@ -36,6 +37,7 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     )?;
     repositories.extend(registries);
     repositories.sort_by_key(|it| it.status.tone.rank());
+    let catalog = Catalog::read(visit).await?;
     let holds: Vec<Hold> = kustomizations.iter().flat_map(|it| it.holds.clone()).collect();
     let mut latest: Vec<_> = kustomizations
         .iter()
@@ -45,34 +47,32 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     latest.sort_by(|a, b| b.commit.time.cmp(&a.commit.time));
     latest.truncate(5);
     let held = holds::card(visit, &holds).await?;
-    let kustomizations = table(visit, "Kustomizations", "Path", &kustomizations).await?;
-    let repositories = table(visit, "Repositories", "URL", &repositories).await?;
+    let kustomizations = table(visit, &catalog, "Kustomizations", "Path", &kustomizations).await?;
+    let repositories = table(visit, &catalog, "Repositories", "URL", &repositories).await?;
     let mut generated = matching(visit, kind::ARTIFACT_GENERATOR.resource()).await?;
     generated.extend(matching(visit, kind::EXTERNAL_ARTIFACT.resource()).await?);
-    let artifacts = table(visit, "Artifacts", "Made from", &generated).await?;
+    let artifacts = table(visit, &catalog, "Artifacts", "Made from", &generated).await?;
     let body = html! {
         (form::filter(visit, &[], form::text(visit, "q", "Name, path or status")))
         (held)
         (kustomizations)
         (repositories)
         @if !generated.is_empty() { (artifacts) }
-        @if !latest.is_empty() { (card("Latest changes", "", commits::list(visit, &latest))) }
+        @if !latest.is_empty() { (card("Latest changes", "", commits::list(visit, &catalog, &latest))) }
     };
-    let lead = html! {
-        "Kustomizations apply the objects of repositories to the hub"
-    };
-    Ok(Page {
-        lead,
-        ..Page::of_section(Section::GIT, "kubectl get gitrepo,ocirepo,kustomizations -A", body)
-    })
+    let scope = super::scope(visit, kind::KUSTOMIZATION).await?;
+    let command = command!("kubectl get gitrepo,ocirepo,kustomizations {}", scope);
+    Ok(View::Git.page(visit, command.into(), &body))
 }
 
 pub async fn releases(visit: &Visit) -> Result<Page> {
     let all = matching(visit, kind::HELM_RELEASE.resource()).await?;
-    let releases = table(visit, "HelmReleases", "Chart", &all).await?;
+    let catalog = Catalog::read(visit).await?;
+    let releases = table(visit, &catalog, "HelmReleases", "Chart", &all).await?;
     let body = html! { (form::filter(visit, &[], form::text(visit, "q", "Name, chart or status"))) (releases) };
-    let lead = html! { "The hub installs these charts, and policies place their objects" };
-    Ok(Page { lead, ..Page::of_section(Section::RELEASES, "kubectl get helmreleases -A", body) })
+    let scope = super::scope(visit, kind::HELM_RELEASE).await?;
+    let command = command!("kubectl get helmreleases {}", scope);
+    Ok(View::Releases.page(visit, command.into(), &body))
 }
 
 async fn matching(visit: &Visit, resource: kogge_model::Resource) -> Result<Rows<GitObject>> {
@@ -89,6 +89,7 @@ async fn matching(visit: &Visit, resource: kogge_model::Resource) -> Result<Rows
 
 async fn table(
     visit: &Visit,
+    catalog: &Catalog,
     title: &str,
     location: &str,
     all: &[Arc<GitObject>],
@@ -97,10 +98,19 @@ async fn table(
         return Ok(card(title, "", parts::empty(&format!("No {title} are visible."), "")));
     }
     let name = title.to_lowercase();
-    let page = Paged::of(&visit.params, &name, all, 15);
+    // A parent repeats the state of its instances, so only a search shows both.
+    let has_parent = |row: &GitObject| {
+        let parent = catalog.owner(&row.key).and_then(|it| catalog.owner(&it.application));
+        row.cluster.is_some() && parent.is_some() && visit.param("q").is_empty()
+    };
+    let all: Vec<_> = all.iter().filter(|it| !has_parent(it)).collect();
+    let page = Paged::of(&visit.params, &name, &all, 15);
     let mut rows = Vec::new();
     for it in page.items {
         let buttons = buttons(visit, it).await?;
+        // "Synced" would hide that a change waits for its stage, or was undone.
+        let change = catalog.application(&it.key).and_then(|it| it.change);
+        let change = change.filter(|_| !it.status.tone.is_problem() && !it.is_suspended);
         rows.push(html! {
             tr {
                 td {
@@ -108,7 +118,7 @@ async fn table(
                     small { (it.key.namespace) }
                 }
                 td {
-                    (it.status)
+                    (change.as_ref().unwrap_or(&it.status))
                     @if it.status.tone == Tone::Bad {
                         small.message { (text::shorten(&it.message, 200)) }
                     }
@@ -157,6 +167,7 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         Some(key) => visit.get(key).await.optional()?.map(|it| GitObject::of(&it)),
         None => None,
     };
+    let catalog = Catalog::read(visit).await?;
     let held = holds::card(visit, &row.holds).await?;
     let buttons = buttons(visit, &row).await?;
     let mut inventory = GitObject::inventory(&object);
@@ -178,12 +189,12 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         } @else {
             @let title = format!("From Git to {}", row.cluster.as_deref().unwrap_or("the hub"));
             (card(&title, &objects, flow(source.as_ref(), &row, &leaves)))
-            (card("Commits", "", commits::list(visit, &history)))
+            (card("Commits", "", commits::list(visit, &catalog, &history)))
         }
         (tables::conditions(visit, &object))
     };
     Ok(Page {
-        section: Some(Section::GIT),
+        section: Some(Section::APPLICATIONS),
         breadcrumbs: html! {
             span { (namespace) }
             span { "Kustomization" }

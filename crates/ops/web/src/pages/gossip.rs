@@ -116,7 +116,7 @@ fn chips(member: &MemberReport) -> Markup {
 /// The members that vouch for a cluster or vote against it. Empty if the user may not see them.
 pub async fn observers(visit: &Visit, cluster: &str) -> Result<Markup> {
     const TITLE: &str = "Observers in the gossip";
-    if !visit.rights("").await?.allow_path(PATH) {
+    if !visit.rights("").await?.allow_path("get", PATH) {
         return Ok(Markup::default());
     }
     let report: FleetReport = match api::get(visit.client(), PATH).await {

@@ -1,39 +1,26 @@
-//! Objects in the columns that `kubectl get` prints: the pages of rollouts and of policies.
+//! Objects in the columns that `kubectl get` prints, for Browse and the page of policies.
 
 use futures::future::try_join_all;
 use http::{Request, header::ACCEPT};
 use kogge_api::kind;
 use kogge_client::encode;
 use kogge_model::{
-    ObjectKey, Resource,
+    ObjectKey, Resource, command,
     object::{self, items, text},
 };
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::holds;
 use crate::{
     data::{Visit, api},
     link,
     problem::{Optional as _, Result},
-    rows::all_holds,
     text::{contains_all, shorten, without_credentials},
     ui::{Page, Paged, Section, form, parts},
 };
 
 /// The number of objects that a table reads.
 const MAX_OBJECTS: usize = 2000;
-
-pub async fn rollouts(visit: &Visit) -> Result<Page> {
-    let mut held = Box::pin(all_holds(visit)).await?;
-    held.retain(|it| it.subject == "stage");
-    let held = holds::card(visit, &held).await?;
-    let kinds = [kind::ROLLOUT, kind::CLUSTER_ROLLOUT].map(|it| it.resource());
-    let tables = tables(visit, &kinds).await?;
-    let command = "kubectl get stagedrollouts,clusterstagedrollouts -A";
-    let lead = html! { "Rollouts bring each change to the clusters in stages" };
-    Ok(Page { lead, ..Page::of_section(Section::ROLLOUTS, command, html! { (held) (tables) }) })
-}
 
 pub async fn policies(visit: &Visit) -> Result<Page> {
     let policy = |name: &str, namespaced| {
@@ -48,7 +35,12 @@ pub async fn policies(visit: &Visit) -> Result<Page> {
         policy("ClusterTaintPolicy", false),
     ];
     let lead = html! { "Policies choose the clusters of objects, and their differences there" };
-    let command = "kubectl get pp,cpp,op,cop,clustertaintpolicies -A";
+    let sees_all = visit.rights("").await?.allow("list", &kind::CLUSTER_POLICY.resource(), "");
+    let command = if sees_all {
+        command!("kubectl get pp,cpp,op,cop,clustertaintpolicies -A")
+    } else {
+        command!("kubectl get pp {}", super::scope(visit, kind::POLICY).await?)
+    };
     Ok(Page { lead, ..Page::of_section(Section::POLICIES, command, tables(visit, &kinds).await?) })
 }
 

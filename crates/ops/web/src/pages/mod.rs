@@ -1,5 +1,6 @@
 //! A function for each URL. It reads through a [`Visit`] and returns a [`Page`].
 
+mod alarms;
 mod applications;
 mod backups;
 mod browse;
@@ -19,19 +20,21 @@ mod nodes;
 mod object;
 mod pod_tree;
 mod resilience;
+mod rollouts;
 mod search;
 mod upgrade;
 mod workloads;
 
 use futures::FutureExt as _;
 use kogge_api::{Kind, kind};
-use kogge_model::{Resource, well_known};
+use kogge_model::{Resource, shell::Command, well_known};
 
 use crate::{
     actions,
     data::Visit,
     link,
     problem::{Problem, Result},
+    text,
     ui::{Page, Section},
 };
 
@@ -53,7 +56,7 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
             applications::page(visit, link::key(kind, namespace, name)).boxed()
         }
         ["releases"] => git::releases(visit).boxed(),
-        ["rollouts"] => lists::rollouts(visit).boxed(),
+        ["rollouts"] => rollouts::list(visit).boxed(),
         ["policies"] => lists::policies(visit).boxed(),
         ["browse"] => browse::page(visit).boxed(),
         ["resilience"] => resilience::page(visit).boxed(),
@@ -80,20 +83,20 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
 pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
     let rights = visit.rights("").await?;
     let may_list = |resource| rights.allow("list", &resource, "");
-    let sees_git = sees(visit, kind::KUSTOMIZATION).await?;
-    let sees_releases = sees(visit, kind::HELM_RELEASE).await?;
+    let mut sees_applications = false;
+    for it in [kind::KUSTOMIZATION, kind::HELM_RELEASE, kind::GIT_REPOSITORY, kind::ROLLOUT] {
+        sees_applications = sees_applications || sees(visit, it).await?;
+    }
     let backups = kind::BACKUP.resource();
     let sees_backups = may_list(backups.clone())
         || visit.rights(well_known::SYSTEM_NAMESPACE).await?.allow("list", &backups, "");
     let sections = [
         (Section::FLEET, may_list(kind::CLUSTER.resource())),
         (Section::WORKLOADS, true),
-        (Section::GIT, sees_git || may_list(kind::GIT_REPOSITORY.resource())),
-        (Section::RELEASES, sees_releases),
-        (Section::ROLLOUTS, sees(visit, kind::ROLLOUT).await?),
+        (Section::GOSSIP, rights.allow_path("get", kogge_api::gossip::PATH)),
         (Section::BROWSE, true),
         (Section::POLICIES, sees(visit, kind::POLICY).await?),
-        (Section::APPLICATIONS, sees_git || sees_releases),
+        (Section::APPLICATIONS, sees_applications),
         (Section::NODES, may_list(kind::AUTOSCALER.resource()) || may_list(Resource::nodes())),
         (Section::CHECKS, may_list(kind::CLUSTER.resource())),
         (Section::RESILIENCE, may_list(kind::CLUSTER.resource())),
@@ -106,4 +109,10 @@ pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
 
 async fn sees(visit: &Visit, kind: Kind) -> Result<bool> {
     Ok(!visit.namespaces(&kind.resource()).await?.is_empty())
+}
+
+/// The flag of kubectl for all namespaces, or for the first one in which the user may list a kind.
+async fn scope(visit: &Visit, kind: Kind) -> Result<Command> {
+    let namespaces = visit.namespaces(&kind.resource()).await?;
+    Ok(text::scope(namespaces.first().map_or("", String::as_str)))
 }

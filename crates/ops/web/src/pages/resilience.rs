@@ -9,15 +9,14 @@ use crate::{
     link,
     problem::Result,
     rows::Tone,
-    ui::{Page, Paged, Section, parts, surveyed},
+    ui::{Page, Paged, Section, diff, parts, surveyed},
 };
 
 pub async fn page(visit: &Visit) -> Result<Page> {
     let terms = visit.param("lose");
     if !terms.is_empty() {
         let request = Request::Loss(terms.split(',').map(str::to_owned).collect());
-        let body =
-            parts::card("Plan", "", parts::plan(&api::plan(visit.client(), &request).await?));
+        let body = parts::card("Plan", "", diff::plan(api::plan(visit.client(), &request).await?));
         let page = Page::new(
             format!("Without {terms}"),
             command!("kogge plan --lose {}", terms).to_string(),

@@ -8,8 +8,8 @@ use maud::{Markup, Render, html};
 use crate::{
     data::{Query, Rows, Visit},
     link,
-    problem::{Optional as _, Problem, Result},
-    rows::{Cluster, Pod, Share, Tone, Workload, viewed},
+    problem::{Problem, Result},
+    rows::{Catalog, Pod, Share, Status, Tone, Workload, viewed},
     text::{self, contains_all, matches},
     ui::{
         Column, Columns, Page, Paged, Section, form,
@@ -36,15 +36,19 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let mut workloads = Workload::all(visit, scope).await?;
     let namespaces: BTreeSet<String> =
         workloads.iter().map(|it| it.key().namespace.clone()).collect();
-    workloads.retain(|it| is_match(visit, it));
+    let catalog = Catalog::without_templates(visit).await?;
+    workloads.retain(|it| is_match(visit, it, catalog.change_of(it).as_ref()));
+    workloads.sort_by_cached_key(|it| {
+        let change = catalog.change_of(it).map_or(Tone::Good, |it| it.tone);
+        (it.status.tone.max(change).rank(), change.rank())
+    });
     let rows = Paged::of(&visit.params, "workloads", &workloads, ROWS);
-    let fleet = Cluster::all(visit).await.optional()?.unwrap_or_default();
     let cells = rows.items.iter().flat_map(Workload::shares).map(|it| (it.cluster(), it.tone()));
-    let all_columns = Columns::of(visit, &fleet, cells);
+    let all_columns = Columns::of(visit, &catalog.clusters, cells);
     let columns = all_columns.page(visit);
     let pods = pods(visit, scope, columns.items).await;
     let content = match (workloads.is_empty(), namespaces.is_empty()) {
-        (false, _) => matrix(rows.items, columns.items, &pods),
+        (false, _) => matrix(&catalog, rows.items, columns.items, &pods),
         (_, false) => parts::empty("No workload matches the filter.", ""),
         _ if sees_all => parts::empty("The hub has no workload yet.", "kogge init my-project"),
         _ => parts::empty("No workload is visible. Enter a namespace where you have a role.", ""),
@@ -97,7 +101,7 @@ fn filter(visit: &Visit, namespaces: &BTreeSet<String>, columns: &Columns) -> Ma
 }
 
 /// With a filter for clusters, the health on those clusters counts.
-fn is_match(visit: &Visit, workload: &Workload) -> bool {
+fn is_match(visit: &Visit, workload: &Workload, change: Option<&Status>) -> bool {
     let tone = match visit.param("cluster") {
         "" => Some(workload.status.tone),
         pattern => workload
@@ -108,7 +112,8 @@ fn is_match(visit: &Visit, workload: &Workload) -> bool {
             .max(),
     };
     let has_health = tone.is_some_and(|tone| match visit.param("health") {
-        "bad" => tone.is_problem(),
+        "bad" => tone.is_problem() || change.is_some_and(|it| it.tone == Tone::Bad),
+        "busy" => tone == Tone::Busy || change.is_some(),
         wanted => wanted.is_empty() || wanted == tone.class(),
     });
     let key = workload.key();
@@ -130,7 +135,12 @@ async fn pods(visit: &Visit, namespace: &str, columns: &[Column]) -> Rows<Pod> {
     visit.list_or_later(query).await.ok().flatten().unwrap_or_default()
 }
 
-fn matrix(workloads: &[Workload], columns: &[Column], pods: &[Arc<Pod>]) -> Markup {
+fn matrix(
+    catalog: &Catalog,
+    workloads: &[Workload],
+    columns: &[Column],
+    pods: &[Arc<Pod>],
+) -> Markup {
     let rows = html! {
         @for it in workloads {
             @let pods: Vec<&Pod> = pods
@@ -139,8 +149,9 @@ fn matrix(workloads: &[Workload], columns: &[Column], pods: &[Arc<Pod>]) -> Mark
                 .filter(|pod| pod.belongs_to(it.key()))
                 .collect();
             tr {
-                td { (name(it)) }
-                td { (it.status) (spread(it)) }
+                @let change = catalog.change_of(it);
+                td { (name(it)) @if let Some(it) = &change { span.narrow { (it) } } }
+                td { (parts::health(&it.status, change.as_ref())) (spread(it)) }
                 td.image {
                     @for image in &it.template.images {
                         div {

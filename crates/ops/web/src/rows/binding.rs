@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{
-    Condition, condition, find_condition, kind,
-    work::{BindingSpec, ResourceBinding},
+    Condition, condition, find_condition, kind, reason,
+    work::{AggregatedStatusItem, BindingSpec, ResourceBinding, progress, rating},
 };
 pub use kogge_model::omissions::read as omission;
 use kogge_model::{
@@ -44,6 +44,10 @@ pub struct Share {
     /// The hub has no current report, for example because the cluster is unreachable.
     pub is_unknown: bool,
     pub is_suspended: bool,
+    /// A newer version waits for a stage or a window. `report` is about the running one.
+    pub is_behind: bool,
+    /// The revision of a rollout that an instance runs.
+    pub stage_revision: Option<u32>,
     /// The images that an instance has applied. Empty for a template.
     pub images: Vec<String>,
 }
@@ -51,7 +55,15 @@ pub struct Share {
 impl Share {
     pub fn of_instance(report: OnCluster, images: Vec<String>) -> Self {
         let is_unknown = report.state == State::Unknown;
-        Self { desired: report.replicas, is_unknown, is_suspended: false, images, report }
+        Self {
+            desired: report.replicas,
+            is_unknown,
+            is_suspended: false,
+            is_behind: false,
+            stage_revision: None,
+            images,
+            report,
+        }
     }
 
     pub fn cluster(&self) -> &str {
@@ -117,6 +129,11 @@ impl Binding {
         shares
     }
 
+    /// Whether a change waits for a stage or a window.
+    pub fn is_waiting(&self) -> bool {
+        self.shares.iter().any(|it| it.is_behind)
+    }
+
     pub fn status(&self) -> Status {
         match self.shares.iter().max_by_key(|it| (it.tone(), it.report.state)) {
             None => self.unreadable.clone().unwrap_or_else(|| State::Nowhere.into()),
@@ -148,11 +165,16 @@ impl Row for Binding {
 fn shares(ResourceBinding { spec, status, .. }: &ResourceBinding) -> Vec<Share> {
     let new = |report: OnCluster, is_unknown| {
         let is_suspended = spec.suspension.as_ref().is_some_and(|it| it.holds(&report.name));
-        Share { desired: report.replicas, report, is_unknown, is_suspended, images: Vec::new() }
+        Share { is_unknown, is_suspended, ..Share::of_instance(report, Vec::new()) }
     };
+    let applied = find_condition(&status.conditions, condition::FULLY_APPLIED);
+    let waits = applied.is_some_and(|it| reason::is_at_gate(&it.reason));
     let mut shares = BTreeMap::new();
     for item in &status.aggregated_status {
-        let share = new(OnCluster::of(&spec.resource.kind, item), item.state == "Unknown");
+        let is_behind = waits && item.state == progress::PENDING;
+        let running = is_behind.then(|| without_wait(item));
+        let report = OnCluster::of(&spec.resource.kind, running.as_ref().unwrap_or(item));
+        let share = Share { is_behind, ..new(report, item.state == "Unknown") };
         shares.insert(natural(&item.cluster_name), share);
     }
     // The replicas of a Job or a Pod only reserve capacity.
@@ -166,6 +188,16 @@ fn shares(ResourceBinding { spec, status, .. }: &ResourceBinding) -> Vec<Share> 
         }
     }
     shares.into_values().collect()
+}
+
+/// The hub reports a wait in place of the state of the version that runs.
+fn without_wait(item: &AggregatedStatusItem) -> AggregatedStatusItem {
+    let mut running = item.clone();
+    if item.health == rating::HEALTHY {
+        progress::CURRENT.clone_into(&mut running.state);
+    }
+    "it lacks the newest change".clone_into(&mut running.applied_message);
+    running
 }
 
 fn division(spec: &BindingSpec) -> &'static str {

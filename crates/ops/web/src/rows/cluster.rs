@@ -23,7 +23,12 @@ pub struct Cluster {
     pub labels: BTreeMap<String, String>,
     pub version: String,
     pub is_ready: bool,
+    pub is_dead: bool,
     pub status: Status,
+    /// The condition that the status comes from, if that is a problem.
+    pub problem: Option<Condition>,
+    /// The condition `HubRecovering`.
+    pub recovery: Option<Condition>,
     /// Ready nodes of all nodes.
     pub nodes: Usage,
     pub milli_cpu: Usage,
@@ -117,6 +122,9 @@ impl Row for Cluster {
             provider: spec.provider,
             version: status.kubernetes_version,
             is_ready: find_condition(conditions, condition::READY).is_some_and(Condition::is_true),
+            is_dead: find_condition(conditions, condition::DEAD).is_some_and(Condition::is_true),
+            problem: problem(conditions).cloned(),
+            recovery: find_condition(conditions, condition::HUB_RECOVERING).cloned(),
             status: unreadable.unwrap_or_else(|| health(conditions)),
             nodes: Usage { used: nodes.ready_num.into(), total: nodes.total_num.into() },
             milli_cpu: usage("cpu", Quantity::milli),
@@ -138,16 +146,35 @@ fn restricted(condition: &Condition) -> Status {
     Status::new(Tone::Idle, text)
 }
 
+/// The worst problem. A recovery hides the conditions that follow from it.
+fn problem(conditions: &[Condition]) -> Option<&Condition> {
+    const WORST: [&str; 3] = [condition::DEAD, condition::READY, condition::HUB_RECOVERING];
+    let rank = |it: &&Condition| match WORST.iter().position(|kind| *kind == it.kind) {
+        _ if it.kind == condition::DEAD && !it.is_true() => WORST.len(),
+        rank => rank.unwrap_or(WORST.len()),
+    };
+    conditions.iter().filter(|it| is_problem(it)).min_by_key(rank)
+}
+
+/// The conditions of a recovery share a reason, which names neither of them.
+fn troubled(problem: &Condition) -> Status {
+    let text = match problem.kind.as_str() {
+        condition::HUB_RECOVERING => "waits for the hub",
+        condition::AHEAD_OF_HUB => "ahead of the hub",
+        _ => &problem.reason,
+    };
+    Status::new(Tone::Warn, text)
+}
+
 fn health(conditions: &[Condition]) -> Status {
     let is_true = |kind| find_condition(conditions, kind).map(Condition::is_true);
-    let problem = conditions.iter().find(|it| is_problem(it));
-    match (is_true(condition::DEAD), is_true(condition::READY), problem) {
+    match (is_true(condition::DEAD), is_true(condition::READY), problem(conditions)) {
         (Some(true), ..) => Status::new(Tone::Bad, "dead"),
         (_, None, _) => Status::new(Tone::Idle, "joining"),
         (_, Some(true), None) => restrictions(conditions)
             .next()
             .map_or_else(|| Status::new(Tone::Good, "ready"), restricted),
-        (_, Some(true), Some(it)) => Status::new(Tone::Warn, &it.reason),
+        (_, Some(true), Some(it)) => troubled(it),
         _ => Status::new(Tone::Bad, "not ready"),
     }
 }

@@ -4,7 +4,7 @@ use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
     flux::{
         Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, INSTANCE_STAGE, Instance,
-        Kustomization, LiveHealth, OciRepository, Snapshot, with_cause,
+        Kustomization, LiveHealth, OciRepository, Snapshot, SourceRef, with_cause,
     },
     kind, reason,
 };
@@ -99,9 +99,13 @@ impl Commit {
         }
     }
 
-    fn of(entry: &Snapshot) -> Self {
+    /// `applied` is the revision that the Kustomization has applied last.
+    fn of(entry: &Snapshot, applied: &str) -> Self {
         let field = |name: &str| entry.metadata.get(name).cloned().unwrap_or_default();
         let status = match entry.last_reconciled_status.as_str() {
+            reason::RECONCILIATION_SUCCEEDED if field("revision") != applied => {
+                Status::new(Tone::Idle, "superseded")
+            }
             reason::RECONCILIATION_SUCCEEDED => Status::new(Tone::Good, "applied"),
             condition::PRUNE_HELD => Status::new(Tone::Warn, "held"),
             reason::PROGRESSING => Status::new(Tone::Busy, "syncing"),
@@ -195,14 +199,18 @@ impl GitObject {
     }
 
     fn of_release(object: &Value) -> Self {
-        let (kogge_api::flux::HelmRelease { spec, status, .. }, unreadable) =
+        let (kogge_api::flux::HelmRelease { metadata, spec, status, .. }, unreadable) =
             read_or_default(object);
+        let reference =
+            spec.chart.as_ref().map(|it| &it.spec.source_ref).or(spec.chart_ref.as_ref());
+        let source = reference.and_then(|it| source_key(it, &metadata.namespace));
         let chart = spec
             .chart
             .and_then(|it| Some(it.spec.rest.get("chart")?.as_str()?.to_owned()))
             .or(spec.chart_ref.map(|it| it.name));
         Self {
             location: chart.unwrap_or_default(),
+            source,
             commits: items(object, "/status/history").iter().map(Commit::of_release).collect(),
             revision: status.history.first().map(|it| it.chart_version.clone()).unwrap_or_default(),
             ..Self::new(object, spec.suspend, &status.conditions, unreadable)
@@ -211,15 +219,14 @@ impl GitObject {
 
     fn of_kustomization(object: &Value) -> Self {
         let (Kustomization { metadata, spec, status, .. }, unreadable) = read_or_default(object);
-        let source = &spec.source_ref;
-        let kind = [kind::GIT_REPOSITORY, kind::OCI_REPOSITORY, kind::EXTERNAL_ARTIFACT]
-            .into_iter()
-            .find(|it| it.name == source.kind);
-        let namespace = source.namespace.as_ref().unwrap_or(&metadata.namespace);
         Self {
             location: without_credentials(if spec.path.is_empty() { "./" } else { &spec.path }),
-            source: kind.map(|it| it.key(namespace, &source.name)),
-            commits: status.history.iter().map(Commit::of).collect(),
+            source: source_key(&spec.source_ref, &metadata.namespace),
+            commits: status
+                .history
+                .iter()
+                .map(|it| Commit::of(it, &status.last_applied_revision))
+                .collect(),
             revision: status.last_applied_revision,
             ..Self::new(object, spec.suspend, &status.conditions, unreadable)
         }
@@ -252,6 +259,13 @@ impl Row for GitObject {
             Self::of_kustomization(object)
         }
     }
+}
+
+/// `None` for a kind of source that has no revisions, such as a HelmRepository.
+fn source_key(source: &SourceRef, own_namespace: &str) -> Option<ObjectKey> {
+    let kinds = [kind::GIT_REPOSITORY, kind::OCI_REPOSITORY, kind::EXTERNAL_ARTIFACT];
+    let kind = kinds.into_iter().find(|it| it.name == source.kind)?;
+    Some(kind.key(source.namespace.as_deref().unwrap_or(own_namespace), &source.name))
 }
 
 fn inventory_key(id: &str) -> Option<ObjectKey> {

@@ -1,7 +1,8 @@
 //! The fields of each kind that pages show, and the health that follows from them.
 
-mod application;
+pub mod alarms;
 mod binding;
+mod catalog;
 mod cluster;
 mod event;
 mod git;
@@ -9,6 +10,7 @@ mod hold;
 mod node;
 mod owner;
 mod pod;
+mod rollout;
 mod status;
 pub mod viewed;
 pub mod workload;
@@ -16,8 +18,8 @@ pub mod workload;
 pub use kogge_plan::Hold;
 
 pub use self::{
-    application::{Application, Catalog},
     binding::{Binding, Share, omission, reference},
+    catalog::{Application, Catalog},
     cluster::{Cluster, Usage},
     event::Event,
     git::{Commit, GitObject, short_revision},
@@ -25,6 +27,7 @@ pub use self::{
     node::Node,
     owner::Owner,
     pod::Pod,
+    rollout::Rollout,
     status::{Status, Tone},
     workload::{Template, Workload},
 };

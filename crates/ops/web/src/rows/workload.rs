@@ -20,7 +20,7 @@ use kogge_sync::{
 use kogge_why::State;
 use serde_json::Value;
 
-use super::{Binding, Owner, Share, Status, viewed};
+use super::{Binding, Owner, Share, Status, rollout::Selectable, viewed};
 use crate::{
     data::{Query, Row, Visit},
     kinds, link,
@@ -35,6 +35,7 @@ pub struct Template {
     pub images: Vec<String>,
     /// The state by the template's own status, for users who may not read bindings.
     pub state: State,
+    pub selectable: Selectable,
 }
 
 impl Row for Template {
@@ -54,6 +55,7 @@ impl Row for Template {
             containers: of_containers(template, "/name"),
             images: images(template),
             state,
+            selectable: Selectable::of(template),
         }
     }
 }
@@ -97,6 +99,11 @@ impl Workload {
         Ok(templates.into_iter().flatten().map(workload).collect())
     }
 
+    pub fn of_template(object: &Value, binding: Arc<Binding>) -> Self {
+        let template = Arc::new(Template::of(object));
+        Self { template, status: binding.status(), binding: Some(binding), delivered: Vec::new() }
+    }
+
     /// `only` selects one workload.
     pub async fn of_instances(
         visit: &Visit,
@@ -118,14 +125,22 @@ impl Workload {
             all.entry(key).or_default().entry(natural(share.cluster())).or_insert(share);
         }
         let workload = |(key, shares): (&ObjectKey, BTreeMap<_, &Share>)| {
-            let delivered: Vec<Share> = shares.into_values().cloned().collect();
+            let mut delivered: Vec<Share> = shares.into_values().cloned().collect();
+            // As for a template, the newest revision has the desired images.
+            let newest = delivered.iter().filter_map(|it| it.stage_revision).max();
+            let leading = delivered.iter().filter(|it| it.stage_revision == newest);
+            let images = most_common(leading.map(|it| &it.images))?.clone();
+            for it in &mut delivered {
+                it.is_behind = it.stage_revision < newest && it.images != images;
+            }
             let worst = delivered.iter().max_by_key(|it| (it.tone(), it.report.state))?;
             let status = Status::new(worst.tone(), worst.state());
             let template = Arc::new(Template {
                 key: key.clone(),
                 containers: Vec::new(),
-                images: most_common(delivered.iter().map(|it| &it.images))?.clone(),
+                images,
                 state: worst.report.state,
+                selectable: Selectable::default(),
             });
             Some(Self { template, binding: None, delivered, status })
         };
@@ -143,10 +158,14 @@ impl Workload {
     /// The key of the template, or that of an instance's copy on a cluster.
     pub fn key_on(&self, cluster: &str) -> ObjectKey {
         let mut key = self.key().clone();
-        if !self.delivered.is_empty() {
+        if !self.is_template() {
             key.name = Instance::name_on_hub(&key.name, cluster);
         }
         key
+    }
+
+    pub fn is_template(&self) -> bool {
+        self.delivered.is_empty()
     }
 
     pub fn order(&self) -> impl Ord {

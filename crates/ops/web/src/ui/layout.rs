@@ -49,11 +49,22 @@ fn sidebar(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
     html! {
         header.sidebar {
             (brand())
-            a #search href="/ui/search" aria-keyshortcuts="Control+K" {
+            a #search href="/ui/search" aria-label="Search" aria-keyshortcuts="Control+K" {
                 (icon(SEARCH_ICON))
-                "Search"
+                span { "Search" }
                 kbd { "Ctrl K" }
             }
+            span #live.status.idle hidden {}
+            button #opener popovertarget="menu" { "Menu" }
+            (menu(visit, frame, current))
+        }
+    }
+}
+
+/// A narrow screen shows it only on request.
+fn menu(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
+    html! {
+        div #menu popover {
             nav aria-label="Sections" {
                 @for (heading, sections) in MENU {
                     @let visible: Vec<_> = sections.iter().filter(|it| frame.sections.contains(it)).collect();
@@ -67,7 +78,6 @@ fn sidebar(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
                 }
             }
             div.user {
-                span #live.status.idle hidden {}
                 span title=(visit.viewer.name) {
                     (visit.viewer.name.trim_start_matches("system:serviceaccount:"))
                 }

@@ -2,11 +2,12 @@
 //!
 //! `page` is the result of a page's function, and `layout` the document around it. `parts`, `form`,
 //! `columns`, `paged`, `surveyed`, `tables`, `tabs` and `tree` are components. `chart` and `graph` draw SVG, and
-//! `yaml` shows objects.
+//! `yaml` shows objects, and `diff` plans.
 
 pub mod assets;
 pub mod chart;
 mod columns;
+pub mod diff;
 pub mod form;
 pub mod graph;
 pub mod layout;

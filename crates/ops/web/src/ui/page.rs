@@ -25,23 +25,11 @@ impl Section {
         path: "/ui/workloads",
         icon: "M10 2l7 4v8l-7 4-7-4V6zM3 6l7 4 7-4M10 10v8",
     };
-    pub const GIT: Self = Self {
-        name: "Git",
-        path: "/ui/git",
-        icon: "M1.5 10h5M13.5 10h5M13.5 10a3.5 3.5 0 1 1-7 0 3.5 3.5 0 0 1 7 0",
-    };
     pub const APPLICATIONS: Self = Self {
         name: "Applications",
         path: "/ui/applications",
         icon: "M10 2.5l7.5 4-7.5 4-7.5-4zM2.5 10l7.5 4 7.5-4M2.5 13.5l7.5 4 7.5-4",
     };
-    pub const RELEASES: Self = Self {
-        name: "Releases",
-        path: "/ui/releases",
-        icon: "M15 10a5 5 0 1 1-10 0 5 5 0 0 1 10 0M10 2v16M2 10h16",
-    };
-    pub const ROLLOUTS: Self =
-        Self { name: "Rollouts", path: "/ui/rollouts", icon: "M2.5 16.5h5v-5h5v-5h5v-4" };
     pub const POLICIES: Self = Self {
         name: "Policies",
         path: "/ui/policies",
@@ -78,10 +66,12 @@ impl Section {
 }
 
 /// The groups of the navigation, each with its heading.
-pub const MENU: [(&str, &[Section]); 4] = [
-    ("", &[Section::FLEET, Section::APPLICATIONS, Section::WORKLOADS]),
-    ("Delivery", &[Section::GIT, Section::RELEASES, Section::ROLLOUTS, Section::POLICIES]),
-    ("Clusters", &[Section::BROWSE, Section::NODES, Section::UPGRADE, Section::COST]),
+pub const MENU: [(&str, &[Section]); 3] = [
+    ("", &[Section::FLEET, Section::APPLICATIONS, Section::WORKLOADS, Section::POLICIES]),
+    (
+        "Clusters",
+        &[Section::BROWSE, Section::NODES, Section::GOSSIP, Section::UPGRADE, Section::COST],
+    ),
     ("Reliability", &[Section::CHECKS, Section::RESILIENCE, Section::BACKUPS]),
 ];
 

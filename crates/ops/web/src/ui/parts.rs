@@ -90,25 +90,9 @@ pub fn problem(problem: &Problem) -> Markup {
     notice(Tone::Bad, &problem.message)
 }
 
-/// The text of `kogge plan`.
-pub fn plan(plan: &kogge_plan::Plan) -> Markup {
-    const MAX_LINES: usize = 1000;
-    let text = kogge_plan::text(plan);
-    let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    html! {
-        pre.code.diff.plan tabindex="0" {
-            @for line in lines.iter().take(MAX_LINES) {
-                @match line.trim_start().get(..2) {
-                    Some("- ") => del { (line) },
-                    Some("+ ") => ins { (line) },
-                    _ => span { (line) },
-                }
-            }
-            @if lines.len() > MAX_LINES {
-                span { "and " (lines.len() - MAX_LINES) " more lines" }
-            }
-        }
-    }
+/// The health of the versions that run, and below it the state of a change.
+pub fn health(status: &Status, change: Option<&Status>) -> Markup {
+    html! { (status) @if let Some(it) = change { " " span.change { (it) } } }
 }
 
 /// A large number of the strip at the top of a page.

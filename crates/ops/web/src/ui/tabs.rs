@@ -1,8 +1,8 @@
-//! The tabs of an object or an application.
+//! The tabs of an object or an application, and the filters of the section Applications.
 
 use maud::{Markup, html};
 
-use super::form;
+use super::{Page, Section, form};
 use crate::{
     data::Visit,
     link,
@@ -36,5 +36,49 @@ pub fn bar(visit: &Visit, tabs: &[&str], current: &str, filters_clusters: bool) 
                 ))
             }
         }
+    }
+}
+
+/// The filters of the section Applications.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum View {
+    All,
+    Rollouts,
+    Releases,
+    Git,
+}
+
+impl View {
+    const ALL: [(Self, &str); 4] = [
+        (Self::All, Section::APPLICATIONS.path),
+        (Self::Rollouts, "/ui/rollouts"),
+        (Self::Releases, "/ui/releases"),
+        (Self::Git, "/ui/git"),
+    ];
+
+    /// A page of the section. Its filters keep the words of the search.
+    pub fn page(self, visit: &Visit, command: String, body: &Markup) -> Page {
+        let query = link::query(&[("q", visit.param("q"))]);
+        let body = html! {
+            div.tabs {
+                nav aria-label="Views" {
+                    @for (view, path) in Self::ALL {
+                        a   href={ (path) (query.trim_end_matches('?')) }
+                            aria-current=[(view == self).then_some("page")]
+                        { (format!("{view:?}")) }
+                    }
+                }
+            }
+            (body)
+        };
+        let lead = match self {
+            Self::All => {
+                "Kustomizations and HelmReleases, with their health and version on each cluster"
+            }
+            Self::Rollouts => "Rollouts bring each change to the clusters in stages",
+            Self::Releases => "The hub installs these charts, as templates or on each cluster",
+            Self::Git => "Kustomizations apply the objects of repositories",
+        };
+        Page { lead: html! { (lead) }, ..Page::of_section(Section::APPLICATIONS, command, body) }
     }
 }

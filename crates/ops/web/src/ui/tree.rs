@@ -12,6 +12,8 @@ pub struct Branch {
     pub link: Option<String>,
     pub tone: Option<Tone>,
     pub detail: String,
+    /// Lines below the detail, without its colour.
+    pub notes: Vec<String>,
     /// Draws a dashed box, for a cluster that was not chosen.
     pub is_omitted: bool,
     /// List items: other branches, or leaves.
@@ -57,6 +59,7 @@ impl Render for Branch {
                     @if !self.detail.is_empty() {
                         span.status[self.tone.is_some()] { (self.detail) }
                     }
+                    @for it in &self.notes { small { (it) } }
                 }
                 @if !self.children.0.is_empty() {
                     ul { (self.children) }

@@ -10,7 +10,7 @@ use crate::text::without_credentials;
 const HIDDEN: &str = "(hidden)";
 
 /// The limit for the search of the shortest difference. After this time, the result is only longer.
-const DIFF_TIME: std::time::Duration = std::time::Duration::from_millis(200);
+pub(super) const DIFF_TIME: std::time::Duration = std::time::Duration::from_millis(200);
 const MAX_DIFF_LINES: usize = 400;
 
 pub fn text(object: &Value) -> String {

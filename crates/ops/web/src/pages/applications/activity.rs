@@ -42,8 +42,10 @@ pub(super) async fn events(visit: &Visit, subject: &Subject<'_>) -> Result<Marku
     let is_shown = |cluster: &str| matches(visit.param("cluster"), cluster);
     let owners =
         subject.owners.iter().filter(|owner| owner.state().is_none_or(|it| is_shown(&it.name)));
-    let on_hub: BTreeSet<&ObjectKey> =
-        owners.map(|it| &it.key).chain(subject.rollout.iter().map(|it| &it.key)).collect();
+    let on_hub: BTreeSet<&ObjectKey> = owners
+        .map(|it| &it.key)
+        .chain(subject.application.rollout.iter().map(|it| &it.key))
+        .collect();
     let mut namespaces = subject.namespaces();
     let homes: BTreeSet<&str> = on_hub.iter().map(|it| it.namespace.as_str()).collect();
     namespaces.extend(homes.into_iter().filter(|it| !it.is_empty()).take(MAX_NAMESPACES));
@@ -89,5 +91,5 @@ pub(super) fn history(visit: &Visit, subject: &Subject<'_>) -> Markup {
     }
     entries.sort_by(|a, b| b.commit.time.cmp(&a.commit.time));
     let page = Paged::of(&visit.params, "entries", &entries, 15);
-    parts::card("History", &page, commits::list(visit, page.items))
+    parts::card("History", &page, commits::list(visit, subject.catalog, page.items))
 }

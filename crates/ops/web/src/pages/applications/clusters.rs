@@ -2,11 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use kogge_api::rollout::RevisionCommit;
 use kogge_why::OnCluster;
 use maud::{Markup, html};
 
-use super::{cluster_status, subject::Subject};
+use super::subject::Subject;
 use crate::{
     data::Visit,
     kinds, link,
@@ -55,8 +54,8 @@ async fn row(
         Some(it) => git::buttons(visit, it).await?,
         None => Markup::default(),
     };
-    let stage = subject.rollout.as_ref().and_then(|it| it.stages.get(&state.name));
-    let status = cluster_status(state);
+    let stage = subject.stage_of(&state.name);
+    let status = application.status_on(state);
     let shares = subject.workloads.iter().filter_map(|it| it.on(&state.name));
     let counted: Vec<_> = shares.filter(|it| it.desired.is_some()).collect();
     let desired: i64 = counted.iter().filter_map(|it| it.desired).sum();
@@ -76,7 +75,8 @@ async fn row(
                 }
             }
             td.wrap {
-                (version(subject, state))
+                code { (short_revision(&state.revision)) }
+                @if let Some(it) = subject.title(&state.revision) { small { (it) } }
                 @for it in running_images(subject, &state.name, pods) { small { (it) } }
             }
             td {
@@ -88,29 +88,12 @@ async fn row(
     })
 }
 
-fn version(subject: &Subject<'_>, state: &OnCluster) -> Markup {
-    let staged = subject.staged_commit(state);
-    // The templates of a later commit may wait for this cluster's stage.
-    let is_own = |it: &RevisionCommit| {
-        state.revision.contains(&it.id) || subject.application.instance_on(&state.name).is_some()
-    };
-    html! {
-        @if let Some(it) = staged.filter(|it| !is_own(it)) {
-            code { (it.id.get(..7).unwrap_or(&it.id)) }
-            small { (it.title) }
-        } @else {
-            code { (short_revision(&state.revision)) }
-            @if let Some(it) = subject.commit(&state.revision) { small { (it.subject) } }
-            @else if let Some(it) = staged { small { (it.title) } }
-        }
-    }
-}
-
 /// Without a rollout, the hub records no commit for an earlier version of a template. So a cluster that
 /// lacks the newest one shows the images of the workloads that are behind or not healthy.
 fn running_images(subject: &Subject<'_>, cluster: &str, pods: &[Arc<Pod>]) -> Vec<String> {
-    let is_behind =
-        |workload: &&Workload| workload.on(cluster).is_some_and(|it| it.tone() != Tone::Good);
+    let is_behind = |workload: &&Workload| {
+        workload.on(cluster).is_some_and(|it| it.is_behind || it.tone() != Tone::Good)
+    };
     let behind: Vec<&Workload> = subject.workloads.iter().filter(is_behind).collect();
     let own = pods
         .iter()

@@ -1,22 +1,15 @@
 //! The way of a change: from the source through the stages of a rollout.
 
-use std::cmp::Ordering;
-
-use kogge_api::{condition, find_condition, rollout::Phase};
-use kogge_model::text::count;
-use kogge_why::OnCluster;
+use kogge_api::kind::HELM_RELEASE;
 use maud::{Markup, html};
 
-use super::{
-    subject::{Rollout, Subject},
-    versions,
-};
+use super::{subject::Subject, versions};
 use crate::{
     data::{Row as _, Visit},
     link,
+    pages::rollouts::stages,
     problem::{Optional as _, Result},
-    rows::{GitObject, Status, Tone},
-    text::shorten,
+    rows::{GitObject, Tone},
     ui::{parts, tree::Branch},
 };
 
@@ -30,89 +23,43 @@ pub(super) async fn card(visit: &Visit, subject: &Subject<'_>) -> Result<Markup>
         Some(key) => visit.get(key).await.optional()?.map(|it| GitObject::of(&it)),
         None => None,
     };
-    let mut steps = vec![match &source {
-        Some(it) => source_step(subject, it),
-        None if row.source.is_some() => Branch::new("Source", "not visible"),
-        None => Branch::new("Chart", &row.location),
-    }];
-    let all = &subject.application.clusters;
-    match &subject.rollout {
-        Some(rollout) => steps.extend(stages(rollout, all)),
-        None => steps.push(step(
-            "No stages",
-            "All at once",
-            &subject.application.status,
-            versions(&Vec::from_iter(all)),
-        )),
+    let mut steps = vec![source_step(subject, row, source.as_ref())];
+    let all = Vec::from_iter(&subject.application.clusters);
+    if let Some(rollout) = subject.rollout() {
+        steps.extend(stages::steps(subject.catalog, rollout, row.source.as_ref(), &all));
+    } else {
+        let status = &subject.application.status;
+        let lines = [vec![status.text.clone()], versions(&all)].concat();
+        steps
+            .push(Branch::new("No stages", "All at once").described(status.tone, lines.join("\n")));
     }
-    let rollout = subject.rollout.as_ref().filter(|it| it.holds.is_empty());
-    let progress = rollout.filter(|it| it.status.phase != Phase::Complete).and_then(
-        |Rollout { status, .. }| {
-            Some((
-                status_of(status.phase).tone,
-                find_condition(&status.conditions, condition::READY)?,
-            ))
-        },
-    );
     let body = html! {
         ol.pipeline { @for it in &steps { (it) } }
         @if let Some(it) = source.as_ref().filter(|it| it.status.tone == Tone::Bad) {
             (parts::notice(Tone::Bad, &it.message))
         }
-        @if let Some((tone, ready)) = progress { (parts::notice(tone, shorten(&ready.message, 600))) }
+        // A wait for an approval has a card of its own.
+        @if let Some(it) = subject.rollout().filter(|it| it.holds.is_empty()) { (stages::notices(it, &all)) }
     };
     Ok(parts::card("Delivery", related(subject), body))
 }
 
-fn source_step(subject: &Subject<'_>, source: &GitObject) -> Branch {
-    let commit = subject.commit(&source.revision);
-    let title = commit.map(|it| format!("\n{} ({})", it.subject, it.author)).unwrap_or_default();
-    Branch::of(&source.key).described(source.status.tone, source.revisions() + &title)
-}
-
-fn stages(rollout: &Rollout, clusters: &[OnCluster]) -> Vec<Branch> {
-    let Rollout { status, stages, .. } = rollout;
-    let mut steps = Vec::new();
-    for (index, stage) in status.stages.iter().enumerate() {
-        let state = match index.cmp(&status.current_stage().unwrap_or(index)) {
-            Ordering::Less => status_of(Phase::Complete),
-            Ordering::Equal => status_of(status.phase),
-            Ordering::Greater => Status::new(Tone::Idle, "not yet reached"),
-        };
-        let members: Vec<_> =
-            clusters.iter().filter(|it| stages.get(&it.name) == Some(&stage.name)).collect();
-        // A stage may have passed before its pods failed.
-        let failed = members.iter().filter(|it| Tone::from(it.state).is_problem()).count();
-        let state = if failed > 0 && !state.tone.is_problem() {
-            Status::new(Tone::Bad, format!("{}; {failed} not healthy", state.text))
-        } else {
-            state
-        };
-        let kind = format!("Stage with {}", count(stage.clusters, "cluster"));
-        let named = |number| Some(format!("revision {number}: {}", status.commit_of(number)?));
-        let commits: Vec<String> = stage.running().into_iter().filter_map(named).collect();
-        let runs = if commits.is_empty() { versions(&members) } else { commits };
-        steps.push(step(&kind, &stage.name, &state, runs));
-    }
-    steps
-}
-
-fn step(kind: &str, name: &str, status: &Status, versions: Vec<String>) -> Branch {
-    let lines = [vec![status.text.clone()], versions].concat();
-    Branch::new(kind, name).described(status.tone, lines.join("\n"))
-}
-
-fn status_of(phase: Phase) -> Status {
-    let (tone, text) = match phase {
-        Phase::Progressing => (Tone::Busy, "rolling out"),
-        Phase::Soaking => (Tone::Busy, "soaking"),
-        Phase::WaitingForApproval => (Tone::Warn, "waits for an approval"),
-        Phase::WaitingForWindow => (Tone::Idle, "waits for a window"),
-        Phase::Stopped => (Tone::Bad, "stopped"),
-        Phase::Undone => (Tone::Warn, "undone"),
-        Phase::Complete => (Tone::Good, "passed"),
+/// The newest commit, or the version of a chart from a repository of charts.
+fn source_step(subject: &Subject<'_>, owner: &GitObject, source: Option<&GitObject>) -> Branch {
+    let is_release = HELM_RELEASE.matches(&owner.key);
+    let Some(source) = source else {
+        let kind = if is_release { "Chart" } else { "Path" };
+        let newest = subject.rollout().and_then(|it| it.status.commit_of(it.status.revision));
+        let detail = newest.map_or_else(|| owner.revisions(), ToString::to_string);
+        return Branch { detail, ..Branch::new(kind, &owner.location) };
     };
-    Status::new(tone, text)
+    let title = match subject.commit(&source.revision) {
+        Some(it) => Some(format!("{} ({})", it.subject, it.author)),
+        None => subject.title(&source.revision).map(str::to_owned),
+    };
+    let chart = is_release.then(|| format!("chart {}", owner.location));
+    let step = Branch::of(&source.key).described(source.status.tone, source.revisions());
+    Branch { notes: title.into_iter().chain(chart).collect(), ..step }
 }
 
 /// Links to the application that delivers this one, and to the rollout.
@@ -129,7 +76,7 @@ fn related(subject: &Subject<'_>) -> Markup {
                 (it.application.name)
             }
         }
-        @if let Some(it) = &subject.rollout {
+        @if let Some(it) = subject.rollout() {
             a.chip href=(link::to(&it.key)) {
                 small { "Rollout" }
                 (it.key.name)

@@ -2,35 +2,50 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::text::{count, list as list_of};
-use kogge_why::{OnCluster, State};
+use kogge_api::kind;
+use kogge_model::command;
+use kogge_why::OnCluster;
 use maud::{Markup, Render, html};
 
-use super::{cluster_status, versions};
+use super::versions;
 use crate::{
     data::Visit,
     link,
-    problem::Result,
-    rows::{Application, Catalog, Tone},
-    text::{contains_all, shorten},
-    ui::{Column, Columns, Page, Paged, Section, form, parts},
+    pages::{alarms::banners, scope},
+    problem::{Problem, Result},
+    rows::{
+        Application, Catalog, Tone,
+        alarms::{self, Rank},
+    },
+    text::{contains_all, natural, shorten},
+    ui::{Column, Columns, Page, Paged, form, parts, tabs::View},
 };
 
 const ROWS: usize = 25;
-const MOST_PROBLEMS: usize = 10;
-const MOST_NAMED: usize = 3;
+
+const STATES: [(&str, &str); 4] = [
+    ("", "Any state"),
+    ("failing", "Failing"),
+    ("changing", "With a change"),
+    ("healthy", "Healthy"),
+];
 
 const NONE: &str =
     "No Kustomization or HelmRelease is visible. Other applications are under Workloads.";
 
 pub async fn list(visit: &Visit) -> Result<Page> {
+    if !STATES.iter().any(|(state, _)| *state == visit.param("state")) {
+        return Err(Problem::invalid("state: it must be failing, changing or healthy"));
+    }
     let catalog = Catalog::read(visit).await?;
     let mut all = catalog.all();
+    let alarms = alarms::read(visit, &catalog, &all, &catalog.all_workloads()).await?;
     let nothing = if all.is_empty() { NONE } else { "No application matches the filter." };
-    all.retain(|it| {
-        contains_all(visit.param("q"), &[&it.key.name, &it.key.namespace, &it.key.kind])
-    });
-    all.sort_by_key(|it| it.status.tone.rank());
+    all.retain(|it| is_match(visit, it));
+    let ranks = alarms.iter().filter_map(|it| Some((it.subject.as_ref()?, it.rank)));
+    let ranks: BTreeMap<_, _> = ranks.collect();
+    let rank = |it: &Application| ranks.get(&it.key).copied().unwrap_or(Rank::Warning);
+    all.sort_by(|a, b| (rank(a), order(a)).cmp(&(rank(b), order(b))));
     let rows = Paged::of(&visit.params, "applications", &all, ROWS);
     let cells = rows.items.iter().flat_map(|it| &it.clusters);
     let all_columns =
@@ -39,10 +54,11 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     let fields = html! {
         (form::text(visit, "q", "Name or namespace"))
         (form::text(visit, "cluster", "Clusters, such as eu-*"))
+        (form::select("state", "State", visit.param("state"), &STATES))
         (all_columns.field(visit))
     };
     let body = html! {
-        (problems(rows.items))
+        (banners(&alarms))
         section.card {
             header {
                 (form::filter(visit, &[], fields))
@@ -52,14 +68,27 @@ pub async fn list(visit: &Visit) -> Result<Page> {
             footer { (rows) }
         }
     };
-    Ok(Page {
-        lead: html! { "Kustomizations and HelmReleases, with their health and version on each cluster" },
-        ..Page::of_section(
-            Section::APPLICATIONS,
-            "kubectl get helmreleases,kustomizations -A",
-            body,
-        )
-    })
+    let scope = scope(visit, kind::KUSTOMIZATION).await?;
+    let command = command!("kubectl get helmreleases,kustomizations {}", scope);
+    Ok(View::All.page(visit, command.into(), &body))
+}
+
+fn is_match(visit: &Visit, application: &Application) -> bool {
+    let key = &application.key;
+    let has_state = match visit.param("state") {
+        "failing" => application.tone() == Tone::Bad,
+        "changing" => application.change.is_some(),
+        "healthy" => application.status.tone == Tone::Good,
+        _ => true,
+    };
+    has_state && contains_all(visit.param("q"), &[&key.name, &key.namespace, &key.kind])
+}
+
+/// A silent cluster gives many rows a warning, so changes that need a person come before those.
+fn order(application: &Application) -> impl Ord {
+    let change = application.change.as_ref().map_or(Tone::Good, |it| it.tone);
+    let key = &application.key;
+    (application.tone().rank(), change.rank(), natural(&key.namespace), natural(&key.name))
 }
 
 fn table(applications: &[Application], columns: &[Column]) -> Markup {
@@ -69,8 +98,9 @@ fn table(applications: &[Application], columns: &[Column]) -> Markup {
                 td {
                     a href=(link::application(&it.key)) { (it.key.name) }
                     small { (it.key.kind) " in " (it.key.namespace) }
+                    @if let Some(change) = &it.change { span.narrow { (change) } }
                 }
-                td.wrap { (it.status) }
+                td.wrap { (parts::health(&it.status, it.change.as_ref())) }
                 @for column in columns {
                     td.share { (cell(it, column)) }
                 }
@@ -85,11 +115,11 @@ fn table(applications: &[Application], columns: &[Column]) -> Markup {
 fn cell(application: &Application, column: &Column) -> Markup {
     let states = application.clusters.iter().filter(|it| column.clusters.contains(&it.name));
     let states: Vec<&OnCluster> = states.collect();
-    let Some(worst) = states.iter().max_by_key(|it| cluster_status(it).tone) else {
+    let Some(worst) = states.iter().max_by_key(|it| application.status_on(it).tone) else {
         return Markup::default();
     };
-    let status = cluster_status(worst);
-    let alike = states.iter().filter(|it| cluster_status(it) == status).count();
+    let status = application.status_on(worst);
+    let alike = states.iter().filter(|it| application.status_on(it) == status).count();
     let link = column.group.clone().unwrap_or_else(|| {
         link::application(&application.key) + &link::query(&[("cluster", &worst.name)])
     });
@@ -101,30 +131,6 @@ fn cell(application: &Application, column: &Column) -> Markup {
                 @if alike < states.len() { " on " (alike) }
             }
             @for it in versions(&states) { small { (it) } }
-        }
-    }
-}
-
-/// The faults of applications. Clusters with the same message share a line.
-fn problems(applications: &[Application]) -> Markup {
-    let mut lines = Vec::new();
-    for Application { key, clusters, fault, .. } in applications {
-        let mut failed = BTreeMap::<&str, Vec<&str>>::new();
-        for it in clusters.iter().filter(|it| it.state == State::Unhealthy) {
-            failed.entry(&it.message).or_default().push(&it.name);
-        }
-        lines.extend(failed.into_iter().map(|(message, names)| {
-            (Tone::Bad, format!("{} on {}: {message}", key.name, list_of(names, MOST_NAMED)))
-        }));
-        let fault = fault.iter().filter(|it| it.tone.is_problem());
-        lines.extend(fault.map(|it| (it.tone, format!("{}: {}", key.name, it.text))));
-    }
-    html! {
-        @for (tone, text) in lines.iter().take(MOST_PROBLEMS) {
-            (parts::notice(*tone, shorten(text, 400)))
-        }
-        @if lines.len() > MOST_PROBLEMS {
-            p.muted { "and " (count(lines.len() - MOST_PROBLEMS, "other problem")) }
         }
     }
 }

@@ -12,25 +12,24 @@ mod subject;
 
 use std::collections::BTreeMap;
 
-use kogge_api::rollout::{Phase, RolloutRequest};
 use kogge_model::{ObjectKey, Resource, command};
-use kogge_why::{OnCluster, instances};
+use kogge_why::OnCluster;
 use maud::{Markup, html};
 
 pub use self::list::list;
 use self::subject::Subject;
-use super::{dns, git, holds};
+use super::{dns, git, holds, rollouts};
 use crate::{
-    actions::{self, Action},
     data::Visit,
     kinds, link,
     problem::{Optional as _, Problem, Result},
-    rows::{Catalog, Hold, Status, Tone, Workload, short_revision, viewed},
-    text::shorten,
+    rows::{Catalog, Hold, Tone, Workload, short_revision, viewed},
+    text::{shorten, start_of},
     ui::{Page, Section, parts, tables, tabs},
 };
 
 const MOST_VERSIONS: usize = 3;
+const MOST_PARTS: usize = 8;
 const MOST_WAITS: usize = 3;
 
 pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
@@ -81,7 +80,7 @@ async fn render(visit: &Visit, subject: &Subject<'_>) -> Result<Page> {
             span { (key.namespace) }
             span { (key.kind) }
         },
-        lead: html! { (subject.application.status) },
+        lead: parts::health(&subject.application.status, subject.application.change.as_ref()),
         buttons: buttons(visit, subject).await?,
         ..Page::new(&key.name, command!("kogge why {}", key).to_string(), body)
     })
@@ -102,23 +101,34 @@ async fn tabs_of(visit: &Visit, subject: &Subject<'_>) -> Result<Vec<&'static st
 }
 
 async fn overview(visit: &Visit, subject: &Subject<'_>) -> Result<Markup> {
-    let mut held: Vec<Hold> = subject.rollout.iter().flat_map(|it| it.holds.clone()).collect();
+    let mut held: Vec<Hold> = subject.rollout().iter().flat_map(|it| it.holds.clone()).collect();
     held.extend(subject.rows.iter().flat_map(|it| it.holds.clone()));
     // The card of the rollout has the wait for a stage.
     let fault = subject.application.fault.as_ref();
-    let is_staged = subject.rollout.as_ref().is_some_and(|it| it.status.phase != Phase::Complete);
+    let is_staged = subject.rollout().is_some_and(|it| !it.is_complete());
     let fault = fault.filter(|it| it.tone.is_problem() || !is_staged);
     let held = holds::card(visit, &held).await?;
     let delivery = delivery::card(visit, subject).await?;
     let clusters = clusters::card(visit, subject).await?;
     let owners = subject.owners.iter().map(|it| &it.key);
     let keys: Vec<_> = owners.chain(subject.workloads.iter().map(Workload::key)).collect();
+    let failed = &subject.application.failed_parts;
     let names = dns::read(visit, &keys).await?;
     let resources = resources::card(visit, subject).await.optional()?.unwrap_or_default();
     Ok(html! {
         (held)
         div {
-            @if let Some(it) = fault { (parts::notice(it.tone, shorten(&it.text, 600))) }
+            @if !failed.is_empty() {
+                (parts::notice(Tone::Bad, html! {
+                    "The failure is in "
+                    @for (at, it) in failed.iter().take(MOST_PARTS).enumerate() {
+                        @if at > 0 { ", " }
+                        (it.kind) " " a href=(link::application(it)) { (it.name) }
+                    }
+                    @if failed.len() > MOST_PARTS { ", and others" }
+                    "."
+                }))
+            } @else if let Some(it) = fault { (parts::notice(it.tone, shorten(&it.text, 600))) }
             @for it in subject.rows.iter().filter_map(|it| it.prune_wait.as_ref()).take(MOST_WAITS) {
                 (parts::notice(Tone::Busy, it))
             }
@@ -136,30 +146,22 @@ async fn buttons(visit: &Visit, subject: &Subject<'_>) -> Result<Markup> {
         Some(row) => git::buttons(visit, row).await?,
         None => Markup::default(),
     };
-    let rollout = subject.rollout.as_ref();
-    let undo = match rollout.filter(|it| RolloutRequest::Undo.refusal(&it.status).is_none()) {
-        Some(it) => actions::buttons(visit, &it.key, &[Action::Undo]).await?,
+    let staged = match subject.rollout() {
+        Some(it) => rollouts::way_out(visit, it).await?,
         None => Markup::default(),
     };
     Ok(html! {
+        (staged)
         (synced)
-        (undo)
         @if let Some(it) = own { a.button href=(link::tab(&it.key, "yaml")) { "YAML" } }
     })
-}
-
-fn cluster_status(state: &OnCluster) -> Status {
-    match state.message.as_str() {
-        instances::SUSPENDED => Status::new(Tone::Idle, "suspended"),
-        _ => state.state.into(),
-    }
 }
 
 /// The short revisions on these clusters. If they differ, each has its number of clusters.
 fn versions(states: &[&OnCluster]) -> Vec<String> {
     let mut numbers = BTreeMap::<String, usize>::new();
     for it in states.iter().filter(|it| !it.revision.is_empty()) {
-        *numbers.entry(shorten(&short_revision(&it.revision), 24)).or_default() += 1;
+        *numbers.entry(start_of(&short_revision(&it.revision), 24)).or_default() += 1;
     }
     let describe = |(version, number): (String, usize)| {
         if number == states.len() { version } else { format!("{version} on {number}") }

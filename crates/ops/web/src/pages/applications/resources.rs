@@ -6,7 +6,7 @@ use kogge_model::{ObjectKey, text::count};
 use kogge_why::OnCluster;
 use maud::{Markup, html};
 
-use super::{cluster_status, subject::Subject};
+use super::subject::Subject;
 use crate::{
     data::Visit,
     kinds, link,
@@ -53,7 +53,7 @@ fn cluster(subject: &Subject<'_>, state: &OnCluster, pods: &[Arc<Pod>], others: 
         }
         (others)
     };
-    let status = cluster_status(state);
+    let status = subject.application.status_on(state);
     Branch::new("Cluster", &state.name).described(status.tone, status.text).with(children)
 }
 

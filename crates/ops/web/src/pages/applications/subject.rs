@@ -1,27 +1,16 @@
 //! The application of a page, with its owners, its workloads and its staged rollout.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::try_join_all;
-use kogge_api::{
-    kind::{CLUSTER_ROLLOUT, HELM_RELEASE, KUSTOMIZATION, ROLLOUT},
-    read,
-    rollout::{FOR_WINDOWS, RevisionCommit, RolloutStatus, StagedRollout},
-};
-use kogge_model::{ObjectKey, Resource, labels_of, object, well_known::CLUSTER_LABEL};
-use kogge_placement::{Template, stages::RolloutSpec};
+use kogge_api::kind::{HELM_RELEASE, KUSTOMIZATION};
+use kogge_model::{ObjectKey, Resource, well_known::CLUSTER_LABEL};
 use kogge_why::OnCluster;
-use serde::Deserialize as _;
-use serde_json::Value;
 
-use super::cluster_status;
 use crate::{
     data::{Query, Rows, Visit},
-    problem::{Optional as _, Result},
-    rows::{Application, Catalog, Commit, GitObject, Hold, Owner, Pod, Workload},
+    problem::Result,
+    rows::{Application, Catalog, Commit, GitObject, Owner, Pod, Rollout, Workload},
     text::{matches, natural},
 };
 
@@ -37,15 +26,6 @@ pub(super) struct Subject<'a> {
     pub rows: Rows<GitObject>,
     /// Workloads with a problem come first.
     pub workloads: Vec<Workload>,
-    pub rollout: Option<Rollout>,
-}
-
-pub(super) struct Rollout {
-    pub key: ObjectKey,
-    pub status: RolloutStatus,
-    pub holds: Vec<Hold>,
-    /// The name of each cluster's stage.
-    pub stages: BTreeMap<String, String>,
 }
 
 impl<'a> Subject<'a> {
@@ -61,9 +41,15 @@ impl<'a> Subject<'a> {
         let mut rows = try_join_all(lists).await?.concat();
         let own: BTreeSet<&ObjectKey> = application.owners.iter().map(|it| &it.key).collect();
         rows.retain(|it| own.contains(&it.key));
-        let mut subject = Self { catalog, application, owners, rows, workloads, rollout: None };
-        subject.rollout = subject.find_rollout(visit).await?;
-        Ok(subject)
+        Ok(Self { catalog, application, owners, rows, workloads })
+    }
+
+    pub fn rollout(&self) -> Option<&Rollout> {
+        self.application.rollout.as_deref()
+    }
+
+    pub fn stage_of(&self, cluster: &str) -> Option<&str> {
+        self.catalog.stage_of(self.rollout()?, cluster)
     }
 
     pub fn row(&self, owner: &Owner) -> Option<&GitObject> {
@@ -76,17 +62,10 @@ impl<'a> Subject<'a> {
         all.find(|it| it.revision == revision && !it.author.is_empty())
     }
 
-    /// The commit that a cluster runs by the record of the rollout.
-    pub fn staged_commit(&self, cluster: &OnCluster) -> Option<&RevisionCommit> {
-        let Rollout { status, stages, .. } = self.rollout.as_ref()?;
-        if self.application.instance_on(&cluster.name).is_some() {
-            // An instance may fail to apply its revision. Its version has the start of the commit.
-            let runs = |it: &&RevisionCommit| {
-                it.id.get(..12).is_some_and(|id| cluster.revision.contains(id))
-            };
-            return status.commits.iter().find(runs);
-        }
-        status.commit_of(status.revision_on(stages.get(&cluster.name)?, &cluster.name))
+    /// The first line of the commit that a revision or a chart's version names.
+    pub fn title(&self, revision: &str) -> Option<&str> {
+        let staged = || Some(self.rollout()?.commits_in(revision).next()?.title.as_str());
+        self.commit(revision).map(|it| it.subject.as_str()).or_else(staged)
     }
 
     /// The clusters of the filter: those with a problem first, and then in the order of their stages.
@@ -94,11 +73,11 @@ impl<'a> Subject<'a> {
         let all = self.application.clusters.iter();
         let mut all: Vec<_> = all.filter(|it| matches(visit.param("cluster"), &it.name)).collect();
         let stage = |name: &str| {
-            let Rollout { status, stages, .. } = self.rollout.as_ref()?;
-            status.stages.iter().position(|it| stages.get(name) == Some(&it.name))
+            let stage = self.stage_of(name)?;
+            self.rollout()?.status.stages.iter().position(|it| it.name == stage)
         };
         all.sort_by_cached_key(|it| {
-            (cluster_status(it).tone.rank(), stage(&it.name), natural(&it.name))
+            (self.application.status_on(it).tone.rank(), stage(&it.name), natural(&it.name))
         });
         all
     }
@@ -129,58 +108,5 @@ impl<'a> Subject<'a> {
             matches(visit.param("cluster"), &pod.cluster) && self.workloads.iter().any(has)
         });
         Ok(pods)
-    }
-
-    /// A rollout stages the parent at the top of an instance's writers, or else the templates.
-    fn staged(&self) -> Option<&ObjectKey> {
-        let Some(instance) = self.application.owners.iter().find(|it| it.state().is_some()) else {
-            return self
-                .owners
-                .iter()
-                .flat_map(|it| it.templates())
-                .min_by_key(|it| it.kind == "Job");
-        };
-        Some(&self.catalog.writers(instance).last().unwrap_or(instance).application)
-    }
-
-    /// As on the hub, cluster-wide rollouts come first.
-    async fn find_rollout(&self, visit: &Visit) -> Result<Option<Rollout>> {
-        let Some(key) = self.staged() else { return Ok(None) };
-        let lists =
-            [CLUSTER_ROLLOUT, ROLLOUT].map(|it| visit.visible::<Value>(Query::all(it.resource())));
-        let mut all = try_join_all(lists).await?.concat();
-        all.retain(|it| {
-            ["", &key.namespace].contains(&object::namespace(it)) && object::name(it) != FOR_WINDOWS
-        });
-        if all.is_empty() {
-            return Ok(None);
-        }
-        let Some(staged) = visit.get(key).await.optional()? else { return Ok(None) };
-        let labels = labels_of(&staged["metadata"]["labels"]);
-        let template = Template {
-            api_version: object::text(&staged, "/apiVersion"),
-            kind: &key.kind,
-            namespace: &key.namespace,
-            name: &key.name,
-            labels: &labels,
-            ..Template::default()
-        };
-        let with_spec =
-            all.iter().filter_map(|it| Some((it, RolloutSpec::deserialize(&it["spec"]).ok()?)));
-        let Some((found, spec)) = with_spec.into_iter().find(|(_, spec)| spec.selects(&template))
-        else {
-            return Ok(None);
-        };
-        let spec = spec.with_others();
-        let stages = self.catalog.clusters.iter().filter_map(|cluster| {
-            let stage = &spec.stages[spec.stage_of(&cluster.for_stages())?];
-            Some((cluster.name.clone(), stage.name.clone()))
-        });
-        Ok(Some(Rollout {
-            key: ObjectKey::of(found),
-            status: read::<StagedRollout>(found)?.status,
-            holds: Hold::all_of(found),
-            stages: stages.collect(),
-        }))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kogge_model::text::count;
 use maud::{Markup, html};
 
 use super::Cell;
@@ -21,9 +22,10 @@ const LEGEND: [(Tone, &str); 4] = [
     (Tone::Bad, "not ready"),
 ];
 
-pub(super) fn grid(cells: &[Cell<'_>]) -> Markup {
+/// Cards have all facts of their clusters. Smaller cells have them in `table`.
+pub(super) fn grid(cells: &[Cell<'_>], may_join: bool, table: &Markup) -> Markup {
     if cells.is_empty() {
-        let join = "kogge join NAME --cluster-kubeconfig FILE";
+        let join = if may_join { "kogge join NAME --cluster-kubeconfig FILE" } else { "" };
         return card("Clusters", "", parts::empty("The fleet has no cluster yet.", join));
     }
     if cells.len() <= MAX_CARDS {
@@ -53,6 +55,7 @@ pub(super) fn grid(cells: &[Cell<'_>]) -> Markup {
         legend(cells),
         html! {
             div.regions { (body) }
+            (table)
         },
     )
 }
@@ -69,7 +72,7 @@ fn legend(cells: &[Cell<'_>]) -> Markup {
 fn large(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {
     let healthy = workloads.iter().filter(|it| **it == Tone::Good).count();
     html! {
-        a.card.cluster href=(link::cluster(&cluster.name)) {
+        a.card.cluster.down[cluster.status.tone == Tone::Bad] href=(link::cluster(&cluster.name)) {
             div {
                 b { (cluster.name) }
                 (status)
@@ -78,6 +81,8 @@ fn large(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {
                 @for it in [&cluster.region, &cluster.provider, &cluster.version] {
                     span { (it) }
                 }
+                span { (count(cluster.nodes.total, "node")) }
+                span { (count(cluster.pods.used, "pod")) }
             }
             dl {
                 dt { "CPU" }

@@ -1,21 +1,27 @@
-//! The first page: the fleet's numbers, a cell for each cluster, and a table.
+//! The first page: the alarms, the fleet's numbers, and a cell for each cluster.
 
 mod grid;
 mod table;
 
-use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use kogge_api::kind;
 use kogge_model::text::count;
 use maud::{Markup, html};
 
-use super::{applications, holds, workloads};
+use super::{alarms::banners, applications, holds, workloads};
 use crate::{
-    data::{Query, Visit},
+    data::Visit,
     kinds,
     problem::{Optional as _, Result},
-    rows::{Cluster, Event, GitObject, Hold, Owner, Status, Tone, Usage, Workload, all_holds},
-    text::shorten,
+    rows::{
+        Catalog, Cluster, Event, Hold, Owner, Status, Tone, Usage, Workload, alarms, all_holds,
+    },
+    text::start_of,
     ui::{
         Page, Section,
         parts::{self, card, figure, tone_bar},
@@ -39,28 +45,23 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         all_holds(visit),
         Event::newest(visit, |it| it.labels(kinds::ON_HUB)),
     );
-    let Some(clusters) = clusters.optional()? else {
-        return if Owner::all(visit).await?.is_empty() {
-            workloads::page(visit).await
-        } else {
-            applications::list(visit).await
-        };
-    };
+    let Some(clusters) = clusters.optional()? else { return Box::pin(of_team(visit)).await };
     let workloads = workloads?;
     let holds = holds?;
     let events = events?;
     let cells = cells(&clusters, &workloads);
     let held = holds::card(visit, &holds).await?;
     let activity = activity(visit, &events).await;
-    let failures = git_failures(visit).await?;
+    let catalog = Catalog::without_templates(visit).await?.with(workloads.iter().cloned());
+    let alarms = alarms::read(visit, &catalog, &catalog.all(), &workloads).await?;
+    let may_join = visit.rights("").await?.allow("create", &kind::CLUSTER.resource(), "");
     let sees_git = visit.rights("").await?.allow("list", &kind::KUSTOMIZATION.resource(), "");
     let body = html! {
+        (banners(&alarms))
         (strip(&clusters, &workloads, &holds, sees_git))
-        (failures)
         (held)
-        (grid::grid(&cells))
-        div.columns { (first_workloads(&workloads)) (activity) }
-        @if !cells.is_empty() { (table::table(visit, &cells)?) }
+        (grid::grid(&cells, may_join, &table::table(visit, &cells)?))
+        div.columns { (first_workloads(&catalog, &workloads, may_join)) (activity) }
     };
     let sum = |of: fn(&Cluster) -> i64| {
         usize::try_from(clusters.iter().map(|it| of(it)).sum::<i64>()).unwrap_or(0)
@@ -72,13 +73,18 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         " and "
         (count(sum(|it| it.pods.used), "pod"))
     };
-    let sees_gossip = visit.rights("").await?.allow_path(kogge_api::gossip::PATH);
-    let buttons = html! { @if sees_gossip { a.button href=(Section::GOSSIP.path) { "Gossip" } } };
-    Ok(Page {
-        lead,
-        buttons,
-        ..Page::of_section(Section::FLEET, "kubectl get clusters -o wide", body)
-    })
+    Ok(Page { lead, ..Page::of_section(Section::FLEET, "kubectl get clusters -o wide", body) })
+}
+
+/// The first page of a user who may not list clusters.
+async fn of_team(visit: &Visit) -> Result<Page> {
+    if !Owner::all(visit).await?.is_empty() {
+        return applications::list(visit).await;
+    }
+    let page = workloads::page(visit).await?;
+    let catalog = Catalog::without_templates(visit).await?;
+    let alarms = alarms::read(visit, &catalog, &[], &Workload::all(visit, "").await?).await?;
+    Ok(Page { body: html! { (banners(&alarms)) (page.body) }, ..page })
 }
 
 fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'a>> {
@@ -104,7 +110,9 @@ fn strip(
     holds: &[Hold],
     sees_git: bool,
 ) -> Markup {
-    let ready = clusters.iter().filter(|it| it.is_ready).count();
+    let ready = clusters.iter().filter(|it| it.is_ready && it.recovery.is_none()).count();
+    let is_recovering = clusters.iter().any(|it| it.recovery.is_some());
+    let label = if is_recovering { "Clusters that get changes" } else { "Clusters ready" };
     let healthy = workloads.iter().filter(|it| it.status.tone == Tone::Good).count();
     let cpu: Usage = clusters.iter().filter(|it| it.is_ready).map(|it| it.milli_cpu).sum();
     let of = |all: usize| format!("of {all}");
@@ -119,7 +127,7 @@ fn strip(
     let cores = format!("of {} cores", parts::cores(cpu.total));
     html! {
         div.strip.card {
-            (figure("Clusters ready", ready, &of(clusters.len()), cluster_bar))
+            (figure(label, ready, &of(clusters.len()), cluster_bar))
             (figure("Workloads healthy", healthy, &of(workloads.len()), workload_bar))
             (figure("Held for approval", holds.len(), changes, hold_bar))
             (figure("CPU requested", parts::cores(cpu.used), &cores, parts::bar(cpu)))
@@ -127,21 +135,25 @@ fn strip(
     }
 }
 
-fn first_workloads(workloads: &[Workload]) -> Markup {
+fn first_workloads(catalog: &Catalog, workloads: &[Workload], is_admin: bool) -> Markup {
+    let status = |it: &Workload| {
+        let failed = catalog.change_of(it).filter(|change| change.tone == Tone::Bad);
+        failed.filter(|_| it.status.tone != Tone::Bad).unwrap_or_else(|| it.status.clone())
+    };
     let mut workloads = Vec::from_iter(workloads);
-    workloads.sort_by_key(|it| Reverse(it.status.tone));
+    workloads.sort_by_cached_key(|it| Reverse(status(it).tone));
     let list = html! {
         ul.rows {
             @for it in workloads.iter().take(MAX_ROWS) {
                 li {
                     div { (workloads::name(it)) }
-                    (it.status)
+                    (status(it))
                     (workloads::spread(it))
                 }
             }
         }
         @if workloads.is_empty() {
-            (parts::empty("No workload is visible yet.", "kogge init my-project"))
+            (parts::empty("No workload is visible yet.", if is_admin { "kogge init my-project" } else { "" }))
         }
     };
     card(
@@ -153,37 +165,11 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
     )
 }
 
-async fn git_failures(visit: &Visit) -> Result<Markup> {
-    let mut all = visit.visible::<GitObject>(Query::all(kind::GIT_REPOSITORY.resource())).await?;
-    all.extend(visit.visible(Query::all(kind::OCI_REPOSITORY.resource())).await?);
-    all.extend(visit.visible(Query::all(kind::ARTIFACT_GENERATOR.resource())).await?);
-    all.extend(visit.visible(Query::all(kind::KUSTOMIZATION.resource())).await?);
-    all.extend(visit.visible(Query::all(kind::HELM_RELEASE.resource())).await?);
-    all.retain(|it| it.status.tone == Tone::Bad);
-    let failure = |failed: &GitObject| {
-        html! {
-            (failed.key.kind)
-            " "
-            (parts::object_link(&failed.key))
-            " fails: "
-            (shorten(&failed.message, 300))
-            @if let Some(next) = all.get(1) {
-                @let section = if kinds::is_git(&next.key) { Section::GIT } else { Section::RELEASES };
-                " "
-                a href=(section.path) { (all.len() - 1) " more" }
-            }
-        }
-    };
-    Ok(html! {
-        div {
-            @if let Some(it) = all.first() { (parts::notice(Tone::Bad, failure(it))) }
-        }
-    })
-}
-
 async fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
     let mut linked = Vec::new();
-    for it in events.iter().take(MAX_ROWS) {
+    // An outage gives each object of a cluster the same event.
+    let mut reasons = BTreeSet::new();
+    for it in events.iter().filter(|it| reasons.insert(&it.reason.text)).take(MAX_ROWS) {
         linked.push((it, visit.link_to(&it.subject).await));
     }
     let list = html! {
@@ -195,7 +181,7 @@ async fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
                         " "
                         (it.reason)
                         small title=(it.message) {
-                            (shorten(it.message.lines().next().unwrap_or_default(), 120))
+                            (start_of(it.message.lines().next().unwrap_or_default(), 120))
                         }
                     }
                     (parts::age(&it.time.to_string(), visit.now))

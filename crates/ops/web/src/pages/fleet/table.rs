@@ -72,7 +72,14 @@ pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
             ))
         }
     };
-    Ok(parts::card("Clusters", aside, body))
+    let is_used = ["q", "sort", "clusters"].iter().any(|it| !visit.param(it).is_empty());
+    Ok(html! {
+        details open[is_used] {
+            summary { "As a table" }
+            div.part { (aside) }
+            (body)
+        }
+    })
 }
 
 fn row(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {

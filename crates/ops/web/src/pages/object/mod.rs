@@ -18,13 +18,13 @@ use kogge_model::{ObjectKey, Resource, object};
 use maud::{Markup, html};
 
 use self::subject::Subject;
-use super::{applications, decisions, dns};
+use super::{applications, decisions, dns, rollouts};
 use crate::{
     actions::{self, Action},
     data::Visit,
     kinds,
     problem::{Optional as _, Result},
-    rows::Tone,
+    rows::{Catalog, Status, Tone, Workload},
     ui::{Page, Paged, parts, tables, tabs, yaml},
 };
 
@@ -56,8 +56,18 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         "Logs" => logs::tab(visit, &subject).await?,
         "Shell" => shell::tab(visit, &subject).await?,
         "YAML" => (subject.kubectl("get -o yaml"), manifest(visit, &subject).await?),
+        _ if let Some(rollout) = subject.rollout() => (
+            actions::rollout_command("status", &rollout.key).into(),
+            Box::pin(rollouts::overview(visit, &rollout)).await?,
+        ),
         _ => (subject.kubectl("describe"), overview(visit, &subject, explanation.as_ref()).await?),
     };
+    let status = match (&explanation, subject.rollout()) {
+        (_, Some(rollout)) => Some(Box::pin(rollouts::state(visit, &rollout)).await?),
+        (Some(why), None) => Some(why::status(&subject, why)),
+        (None, None) => subject.status(),
+    };
+    let change = Box::pin(change(visit, &subject)).await?;
     let body = html! {
         (tabs::bar(visit, &tabs, tab, subject.is_workload() && tab != "YAML"))
         (content)
@@ -69,17 +79,19 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
                 span { (part) }
             }
         },
-        lead: html! {
-            @if let Some(status) = {
-                explanation
-                    .as_ref()
-                    .map(|why| why::status(&subject, why))
-                    .or_else(|| subject.status())
-            } { (status) }
-        },
+        lead: status.map(|it| parts::health(&it, change.as_ref())).unwrap_or_default(),
         buttons: subject.buttons(visit).await?,
         ..Page::new(&subject.key.name, command, body)
     })
+}
+
+/// The state of a change of the template that has not reached all its clusters.
+async fn change(visit: &Visit, subject: &Subject) -> Result<Option<Status>> {
+    let Some(binding) = subject.binding.clone().filter(|it| it.is_waiting()) else {
+        return Ok(None);
+    };
+    let workload = Workload::of_template(&subject.object, binding);
+    Ok(Catalog::without_templates(visit).await?.change_of(&workload))
 }
 
 async fn overview(

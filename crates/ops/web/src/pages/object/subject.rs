@@ -17,9 +17,9 @@ use crate::{
     actions::{self, Action},
     data::{Query, Rights, Row as _, Rows, Visit, shell},
     kinds, link,
-    pages::git,
+    pages::{git, rollouts},
     problem::{Optional as _, Problem, Result},
-    rows::{Binding, GitObject, Node, Pod, Share, Status, Template, workload},
+    rows::{Binding, GitObject, Node, Pod, Rollout, Share, Status, Template, workload},
     text::{self, matches},
     ui::Section,
 };
@@ -77,6 +77,10 @@ impl Subject {
         kinds::is(&self.key, resource)
     }
 
+    pub fn rollout(&self) -> Option<Rollout> {
+        (self.cluster.is_empty() && kinds::is_rollout(&self.key)).then(|| Rollout::of(&self.object))
+    }
+
     fn is_synced(&self) -> bool {
         self.cluster.is_empty() && kinds::is_synced(&self.key)
     }
@@ -84,8 +88,7 @@ impl Subject {
     pub fn section(&self) -> Option<Section> {
         let sections = [
             (Section::WORKLOADS, kinds::is_workload(&self.key)),
-            (Section::RELEASES, self.is_synced() && kind::HELM_RELEASE.matches(&self.key)),
-            (Section::GIT, self.is_synced()),
+            (Section::APPLICATIONS, self.is_synced() || self.rollout().is_some()),
             (Section::NODES, self.is(&Resource::nodes()) || kind::AUTOSCALER.matches(&self.key)),
             (Section::FLEET, kind::CLUSTER.matches(&self.key)),
         ];
@@ -137,11 +140,11 @@ impl Subject {
             let buttons = git::buttons(visit, &GitObject::of(&self.object)).await?;
             return Ok(html! { (buttons) (git::application_button(&self.object)) });
         }
-        let mut offered = vec![Action::Undo];
-        if self.is_workload() {
-            offered.extend([Action::Scale, Action::Restart, Action::RollBack, Action::Move]);
+        if let Some(rollout) = self.rollout() {
+            return rollouts::buttons(visit, &rollout).await;
         }
-        actions::buttons(visit, &self.key, &offered).await
+        let offered = [Action::Scale, Action::Restart, Action::RollBack, Action::Move];
+        actions::buttons(visit, &self.key, if self.is_workload() { &offered } else { &[] }).await
     }
 
     /// Returns the shares on the clusters of the filter, those with a problem first.

@@ -89,6 +89,8 @@ async fn or_null(visit: &Visit, key: Option<ObjectKey>) -> Result<Value> {
 pub(super) fn status(subject: &Subject, why: &Explanation) -> Status {
     let summary = why.summary.trim_start_matches("is ");
     match subject.binding.as_ref().map(|it| it.status()) {
+        // The page names the waiting change separately, as it does for instances.
+        Some(status) if subject.binding.as_ref().is_some_and(|it| it.is_waiting()) => status,
         Some(Status { tone, text })
             if !matches!(tone, Tone::Good | Tone::Busy) && !summary.contains(&text) =>
         {

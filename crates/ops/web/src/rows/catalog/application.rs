@@ -1,18 +1,14 @@
 //! An application: a Kustomization or a HelmRelease with all that it delivers, on all its clusters.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, slice, sync::Arc};
 
-use kogge_api::{Condition, ConditionStatus};
+use kogge_api::{Condition, ConditionStatus, reason};
 use kogge_model::ObjectKey;
 use kogge_why::{OnCluster, State, instances};
 
-use super::{Cluster, Owner, Share, Status, Tone, Workload, owner::Role};
+use super::Catalog;
 use crate::{
-    data::{Rows, Visit},
-    problem::{Optional as _, Result},
+    rows::{Owner, Rollout, Share, Status, Tone, Workload, owner::Role},
     text::natural,
 };
 
@@ -21,9 +17,15 @@ pub struct Application {
     /// The owners of this name: a parent or an object for the fleet, and the instances.
     pub owners: Vec<Arc<Owner>>,
     pub clusters: Vec<OnCluster>,
+    /// The health of the versions that run.
     pub status: Status,
+    /// The state of a change that has not reached all clusters.
+    pub change: Option<Status>,
+    pub rollout: Option<Arc<Rollout>>,
     /// A problem that the clusters do not report.
     pub fault: Option<Status>,
+    /// The failing applications that this one has written, unless it has a failure of its own.
+    pub failed_parts: BTreeSet<ObjectKey>,
 }
 
 impl Application {
@@ -36,49 +38,44 @@ impl Application {
         let is_there = |owner: &&Arc<Owner>| owner.state().is_some_and(|it| it.name == cluster);
         self.owners.iter().find(is_there).map(AsRef::as_ref)
     }
-}
 
-/// The owners and the templates that the user may list.
-pub struct Catalog {
-    owners: BTreeMap<ObjectKey, Arc<Owner>>,
-    by_application: BTreeMap<ObjectKey, Vec<Arc<Owner>>>,
-    templates: BTreeMap<ObjectKey, Workload>,
-    /// Empty for a user who may not list clusters.
-    pub clusters: Rows<Cluster>,
+    pub fn source(&self) -> Option<&ObjectKey> {
+        self.owners.iter().find_map(|it| it.source.as_ref())
+    }
+
+    pub fn tone(&self) -> Tone {
+        self.change.iter().map(|it| it.tone).fold(self.status.tone, Tone::max)
+    }
+
+    pub fn status_on(&self, cluster: &OnCluster) -> Status {
+        match cluster.state {
+            _ if cluster.message == instances::SUSPENDED => Status::new(Tone::Idle, "suspended"),
+            State::Unhealthy if !self.failed_parts.is_empty() => {
+                Status::new(Tone::Warn, "a part fails")
+            }
+            state => state.into(),
+        }
+    }
 }
 
 impl Catalog {
-    pub async fn read(visit: &Visit) -> Result<Self> {
-        let (owners, templates, clusters) = tokio::join!(
-            Owner::all(visit),
-            Box::pin(Workload::of_templates(visit, "")),
-            Cluster::all(visit)
-        );
-        let owners = owners?;
-        let mut by_application = BTreeMap::<_, Vec<_>>::new();
-        for it in &owners {
-            by_application.entry(it.application.clone()).or_default().push(it.clone());
-        }
-        Ok(Self {
-            owners: owners.into_iter().map(|it| (it.key.clone(), it)).collect(),
-            by_application,
-            templates: templates?.into_iter().map(|it| (it.key().clone(), it)).collect(),
-            clusters: clusters.optional()?.unwrap_or_default(),
-        })
-    }
-
     pub fn all(&self) -> Vec<Application> {
         self.by_application.keys().filter_map(|it| self.application(it)).collect()
     }
 
     pub fn application(&self, key: &ObjectKey) -> Option<Application> {
         let owners = self.by_application.get(key)?.clone();
+        let all = self.with_results(&owners);
         let role = self.owners.get(key).map(|it| &it.role);
         let mut clusters: Vec<_> = owners.iter().filter_map(|it| it.state().cloned()).collect();
         if let Some(Role::ForFleet { revision, .. }) = role {
-            clusters = self.for_fleet(&owners, revision);
+            clusters = self.for_fleet(&all, revision);
         }
         let ready = if let Some(Role::Parent { ready }) = role { ready.as_ref() } else { None };
+        // A wait at the gate is the state of a change, as it is for templates.
+        let ready = ready.filter(|it| clusters.is_empty() || !reason::is_at_gate(&it.reason));
+        let is_silent = clusters.iter().any(|it| it.state == State::Unknown);
+        let ready = ready.filter(|it| !is_silent || it.reason != reason::INSTANCE_FAILED);
         let parent_fault = instances::own_fault(ready, &clusters);
         let unready = self.clusters.iter().filter(|it| !it.is_ready);
         let unready: BTreeSet<&String> = unready.map(|it| &it.name).collect();
@@ -88,7 +85,7 @@ impl Catalog {
         let mut status = summary(instances::summary(parent_fault, &clusters));
         let mut fault = parent_fault.map(|ready| {
             let has_failed = ready.status == ConditionStatus::False;
-            Status::new(if has_failed { Tone::Warn } else { Tone::Busy }, &ready.message)
+            Status::new(if has_failed { Tone::Warn } else { Tone::Busy }, ready.cause())
         });
         if let Some(Role::ForFleet { status: own, message, .. }) = role {
             fault = own.tone.is_problem().then(|| Status::new(own.tone, message));
@@ -96,7 +93,29 @@ impl Catalog {
                 status = own.clone();
             }
         }
-        Some(Application { key: key.clone(), owners, clusters, status, fault })
+        let mut failed_parts = BTreeSet::new();
+        if status.tone == Tone::Bad {
+            failed_parts = self.failed_parts(&all, owners.len());
+        }
+        if let Some(part) = failed_parts.first() {
+            let text = match failed_parts.len() {
+                1 => format!("its {} {} fails", part.kind, part.name),
+                number => format!("{number} of its applications fail"),
+            };
+            status = Status::new(Tone::Warn, text);
+        }
+        let key = key.clone();
+        let unstaged = Application {
+            key,
+            owners,
+            clusters,
+            status,
+            change: None,
+            rollout: None,
+            fault,
+            failed_parts,
+        };
+        Some(self.staged(unstaged, &all))
     }
 
     /// Treats one workload of instances as an application.
@@ -105,50 +124,41 @@ impl Catalog {
         let has_it = |owner: &&Arc<Owner>| owner.shares().iter().any(|(it, _)| *it == key);
         let owners = self.owners.values().filter(has_it).cloned().collect();
         let clusters: Vec<_> = workload.shares().iter().map(|it| it.report.clone()).collect();
-        let status = summary(instances::summary(None, &clusters));
-        Application { key, owners, clusters, status, fault: None }
-    }
-
-    /// These owners, and all owners that they have written.
-    pub fn with_results(&self, owners: &[Arc<Owner>]) -> Vec<Arc<Owner>> {
-        let mut all = owners.to_vec();
-        let mut seen: BTreeSet<ObjectKey> = all.iter().map(|it| it.key.clone()).collect();
-        let mut next = 0;
-        while let Some(owner) = all.get(next).cloned() {
-            let is_parent = matches!(owner.role, Role::Parent { .. });
-            let instances = self.by_application.get(&owner.key).filter(|_| is_parent);
-            let results = owner.results.iter().filter_map(|it| self.owners.get(it));
-            let found = results.chain(instances.into_iter().flatten());
-            all.extend(found.filter(|it| seen.insert(it.key.clone())).cloned());
-            next += 1;
+        Application {
+            key,
+            owners,
+            status: summary(instances::summary(None, &clusters)),
+            clusters,
+            change: self.change_of(workload),
+            rollout: self.rollout_of_workload(workload).cloned(),
+            fault: None,
+            failed_parts: BTreeSet::new(),
         }
-        all
     }
 
-    /// The owner that has written another one, and the owners above it.
-    pub fn writers<'a>(&'a self, owner: &'a Owner) -> impl Iterator<Item = &'a Owner> {
-        let writer = |child: &&'a Owner| {
-            self.owners.values().find(|it| it.results.contains(&child.key)).map(AsRef::as_ref)
+    /// The applications with a failure of their own. `all` begins with the `own` owners of the outer one.
+    fn failed_parts(&self, all: &[Arc<Owner>], own: usize) -> BTreeSet<ObjectKey> {
+        let fails = |owner: &Arc<Owner>| {
+            let mut templates = self.templates_of(slice::from_ref(owner));
+            owner.has_failed_run
+                || owner.shares().iter().any(|(_, share)| share.tone() == Tone::Bad)
+                || templates.any(|it| it.status.tone == Tone::Bad)
         };
-        // Owners may write each other in a circle.
-        std::iter::successors(Some(owner), writer).skip(1).take(10)
-    }
-
-    /// The workloads of these owners, those with a problem first.
-    pub fn workloads(&self, owners: &[Arc<Owner>]) -> Vec<Workload> {
-        let mut all = Workload::of_shares(owners.iter().flat_map(|it| it.shares()));
-        all.extend(self.templates_of(owners).cloned());
-        all.sort_by(|a, b| a.order().cmp(&b.order()));
-        all
-    }
-
-    fn templates_of(&self, owners: &[Arc<Owner>]) -> impl Iterator<Item = &Workload> {
-        owners.iter().flat_map(|it| it.templates()).filter_map(|it| self.templates.get(it))
+        let (own, written) = all.split_at(own);
+        if own.iter().any(fails) {
+            return BTreeSet::new();
+        }
+        // An instance that has written others also reports their faults.
+        let is_unhealthy = |it: &Owner| {
+            it.results.is_empty() && it.state().is_some_and(|it| it.state == State::Unhealthy)
+        };
+        let parts = written.iter().filter(|it| fails(it) || is_unhealthy(it));
+        parts.map(|it| it.application.clone()).collect()
     }
 
     /// A cluster has the state of its worst template, or of a worse instance among the results.
-    fn for_fleet(&self, owners: &[Arc<Owner>], revision: &str) -> Vec<OnCluster> {
-        let all = self.with_results(owners);
+    /// `all` begins with the owner for the fleet.
+    fn for_fleet(&self, all: &[Arc<Owner>], revision: &str) -> Vec<OnCluster> {
         let of_template = |workload: &Workload, share: &Share| {
             let state = match share.report.state {
                 _ if share.tone() == Tone::Bad => State::Unhealthy,
@@ -161,7 +171,7 @@ impl Catalog {
             OnCluster { state, message, ..OnCluster::unreported(share.cluster()) }
         };
         let mut states: Vec<_> = all.iter().filter_map(|it| it.state().cloned()).collect();
-        for workload in self.templates_of(&all) {
+        for workload in self.templates_of(all) {
             states.extend(workload.shares().iter().map(|it| of_template(workload, it)));
         }
         states.sort_by(|a, b| natural(&a.name).cmp(&natural(&b.name)).then(b.state.cmp(&a.state)));
@@ -170,13 +180,14 @@ impl Catalog {
         let is_behind = |owner: &Arc<Owner>| match &owner.role {
             Role::Parent { ready } => !ready.as_ref().is_some_and(Condition::is_true),
             Role::ForFleet { status, .. } => status.tone != Tone::Good,
-            Role::Instance { .. } => false,
+            Role::Instance { .. } => owner.is_waiting,
         };
-        let has_arrived = !all[owners.len()..].iter().any(is_behind);
+        let has_arrived = !all.iter().skip(1).any(is_behind);
+        let lagging = self.lagging_clusters(all);
         for it in &mut states {
             let is_healthy = it.state <= State::Complete;
-            it.revision =
-                if is_healthy && has_arrived { revision.to_owned() } else { String::new() };
+            let is_current = is_healthy && has_arrived && !lagging.contains(it.name.as_str());
+            it.revision = if is_current { revision.to_owned() } else { String::new() };
             it.state = if is_healthy { State::Healthy } else { it.state };
         }
         states

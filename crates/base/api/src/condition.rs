@@ -30,6 +30,8 @@ pub const FIELDS_CONTESTED: &str = "FieldsContested";
 pub const HUB_RECOVERING: &str = "HubRecovering";
 /// The end of a recovery would have rolled the cluster back, so it gets no changes.
 pub const AHEAD_OF_HUB: &str = "AheadOfHub";
+/// A Cluster whose agent reports only a part of some lists, since they exceed their budgets.
+pub const REPORT_INCOMPLETE: &str = "ReportIncomplete";
 /// The cluster exports and imports the Services of its cluster set.
 pub const SERVICES_SHARED: &str = "ServicesShared";
 

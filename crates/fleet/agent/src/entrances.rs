@@ -17,7 +17,7 @@ use kogge_dns::{
     Entrance, Objects,
     settings::{may_have_names, names_of},
 };
-use kogge_model::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Resource, budget::Within};
 use tokio::{
     sync::{Notify, watch},
     time::{Instant, timeout_at},
@@ -100,7 +100,7 @@ impl<'a> Watched<'a> {
 
     /// Reports each change while any object has a name. A report waits for all lists, since the hub
     /// would withdraw a cluster that seems to have no endpoints.
-    async fn report(mut self, kinds: Vec<Resource>, reported: &mut Option<Vec<Entrance>>) {
+    async fn report(mut self, kinds: Vec<Resource>, reported: &mut Option<Within<Entrance>>) {
         let (named, mut behind): (Vec<_>, Vec<_>) =
             kinds.into_iter().partition(|it| may_have_names(&it.group, &it.kind));
         self.watch(named);

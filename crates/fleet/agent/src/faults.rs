@@ -10,10 +10,7 @@ use kogge_model::{ObjectKey, object};
 use kogge_sync::fault::{self, Availability, Fault, Sign};
 use serde_json::Value;
 
-use crate::{
-    link::{MAX_FAULTS, WorkloadFault},
-    watches::GroupKind,
-};
+use crate::{link::WorkloadFault, watches::GroupKind};
 
 pub(crate) type Workloads = BTreeMap<ObjectKey, Availability>;
 
@@ -146,7 +143,6 @@ impl Faults {
         let faults = self.of(&self.owned, now).into_iter();
         let mut faults: Vec<_> = faults.map(|(key, fault)| WorkloadFault { key, fault }).collect();
         faults.sort_by_key(|it| !it.fault.is_lasting);
-        faults.truncate(MAX_FAULTS);
         faults
     }
 }

@@ -1,6 +1,7 @@
 //! The messages between hub and agent. They travel through a channel in one process, or as JSON
 //! over HTTP.
 
+pub mod bounds;
 mod handling;
 mod text;
 
@@ -18,7 +19,12 @@ use kogge_api::{
     fleet::{AgentSummary, AgentTimes},
     nodes::{Decisions, FreeCapacity, WorkloadPods},
 };
-use kogge_model::{ObjectKey, quota::Quota};
+pub use kogge_dns::ENTRANCES;
+use kogge_model::{
+    ObjectKey,
+    budget::{Limit, Within},
+    quota::Quota,
+};
 use kogge_sync::{
     fault::Fault,
     live::{LiveReport, Watchlist},
@@ -215,7 +221,7 @@ pub enum Report {
     /// The answer to [`Sharing::Member`]. `None` outside a set.
     Services(Option<Arc<ServicesReport>>),
     /// All names in DNS that objects on the cluster ask for. Older hubs skip this report.
-    Entrances(Vec<kogge_dns::Entrance>),
+    Entrances(Within<kogge_dns::Entrance>),
     /// The answer to [`Desired::Watch`]. `None` after its end.
     Instance {
         owner: ObjectKey,
@@ -223,8 +229,8 @@ pub enum Report {
     },
 }
 
-/// The most notices of each kind in a report.
-pub const MAX_NOTICES: usize = 50;
+/// The notices of each kind in a report.
+pub const NOTICES: Limit = Limit { entries: 50, bytes: 128 << 10 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notices {
@@ -316,6 +322,9 @@ pub struct ClusterState {
     /// `free_capacity` and `owned`. Older agents send none, and older hubs ignore it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<WorkloadFault>,
+    /// Older agents send none, and older hubs ignore it.
+    #[serde(default, skip_serializing_if = "bounds::Cuts::is_empty")]
+    pub cuts: bounds::Cuts,
     /// False for older agents. After their first work for an EndpointSlice they would delete the
     /// cluster's own slices, which inherit kogge's label from their Service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -326,6 +335,9 @@ pub struct ClusterState {
     /// False for older agents, which skip [`Desired::Sharing`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_services: bool,
+    /// False for older agents, which skip the namespaces that are ahead of the hub.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub holds_namespaces: bool,
     /// The namespaces in which the agent changes nothing. Older agents cannot pause.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub paused: BTreeSet<String>,
@@ -344,9 +356,6 @@ pub struct ExportedServices {
     /// `namespace/name`, sorted. Only the first ones if there are many.
     pub services: Vec<String>,
 }
-
-/// The most workloads in [`ClusterState::faults`].
-pub const MAX_FAULTS: usize = 500;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkloadFault {

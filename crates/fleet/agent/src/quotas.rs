@@ -11,9 +11,6 @@ use kogge_model::{ObjectKey, Resource, quota::Quota};
 use serde_json::Value;
 use tokio::sync::watch as channel;
 
-/// The most quotas in a report.
-const MAX_QUOTAS: usize = 2_000;
-
 /// A change of the usage alone waits for the next report, which counts the same pods.
 pub(crate) struct Quotas(channel::Sender<BTreeMap<ObjectKey, (Value, Quota)>>);
 
@@ -50,11 +47,6 @@ impl Quotas {
 
     pub fn report(&self) -> Vec<Quota> {
         let all = self.0.borrow();
-        all.values()
-            .map(|(_, quota)| quota)
-            .filter(|it| !it.left.is_empty())
-            .take(MAX_QUOTAS)
-            .cloned()
-            .collect()
+        all.values().map(|(_, quota)| quota).filter(|it| !it.left.is_empty()).cloned().collect()
     }
 }

@@ -35,7 +35,7 @@ pub use self::tunnel::VIEWED;
 use self::{contact::Contact, outbox::Outbox, resume::KNOWN_WORKS};
 use crate::{
     desired_set::DesiredSet,
-    link::{Desired, HubLink, Report},
+    link::{Desired, HubLink, Report, bounds::Bounded},
     task_stream::{AbortOnDrop, task_stream},
 };
 
@@ -177,6 +177,7 @@ impl HubLink for RemoteLink {
         if is_metrics && !self.inner.receipt.borrow().metrics {
             return;
         }
+        let report = Bounded::from(report);
         self.inner.outbox().put(report);
         self.inner.wake.notify_one();
     }

@@ -2,7 +2,12 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use kogge_model::{ObjectKey, names, text::list};
+use kogge_model::{
+    ObjectKey,
+    budget::{Limit, Within},
+    names,
+    text::list,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,8 +15,8 @@ use crate::{
     settings::{Terms, is_name, may_have_names},
 };
 
-/// The most entrances of one cluster.
-pub const MAX_ENTRANCES: usize = 1_000;
+/// The entrances of one cluster. With the names of the cut namespaces, they fit a report of 2 MiB.
+pub const ENTRANCES: Limit = Limit { entries: 1_000, bytes: 1_900 << 10 };
 /// The limit of a Gateway's status.
 pub(crate) const MAX_ADDRESSES: usize = 16;
 const MOST_NAMED: usize = 3;
@@ -76,6 +81,13 @@ impl Entrance {
             Health::Serves { addresses: self.addresses.clone(), lacks }
         }
     }
+}
+
+/// The valid entrances of a report that fit the budget.
+pub fn within_budget(reported: Within<Entrance>) -> Within<Entrance> {
+    let cut = reported.cut().clone();
+    let valid = reported.into_entries().into_iter().filter(Entrance::is_valid);
+    Within::of(ENTRANCES, valid, |it| &it.object.namespace).with_cut(&cut)
 }
 
 pub(crate) fn is_address(text: &str) -> bool {

@@ -18,6 +18,6 @@ pub mod records;
 pub mod settings;
 
 pub use self::{
-    entrance::{Backend, Entrance, MAX_ENTRANCES},
+    entrance::{Backend, ENTRANCES, Entrance, within_budget},
     objects::Objects,
 };

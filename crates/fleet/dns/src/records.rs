@@ -62,6 +62,12 @@ pub fn leads_to(endpoint: &Value, entrance: &ObjectKey) -> bool {
     object::annotation(endpoint, OBJECT).is_some_and(|it| it == entrance.to_string())
 }
 
+/// The namespace of the object to which the records lead.
+pub fn namespace_of_entrance(endpoint: &Value) -> &str {
+    let object = object::annotation(endpoint, OBJECT).unwrap_or_default();
+    object.rsplit_once(" -n ").map_or("", |(_, namespace)| namespace)
+}
+
 pub fn has_cluster(endpoint: &Value, cluster: &str) -> bool {
     object::annotation(endpoint, CLUSTERS).unwrap_or_default().split(',').any(|it| it == cluster)
 }

@@ -35,6 +35,7 @@ mod join_from;
 mod karmada;
 mod kubeconfigs;
 mod kustomizations;
+mod large_reports;
 mod leaks;
 mod maintenance;
 mod order;

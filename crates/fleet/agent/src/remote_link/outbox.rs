@@ -1,23 +1,26 @@
 //! Reports that wait to be sent. A newer report on the same key replaces an older one. A hub that
 //! lost all reports receives the latest one on each key.
+//!
+//! A large report has a post of its own, and such posts alternate with those of the small reports. So
+//! one that a proxy refuses, or that a slow link never delivers, delays the others and blocks none.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, budget::json_bytes};
 
-use crate::link::{AgentEvent, Report};
+use crate::link::{
+    AgentEvent, Report,
+    bounds::{Bounded, MAX_EVENTS},
+};
 
 /// Most reports in one post.
 const MAX_BATCH: usize = 500;
 
-/// Most bytes in one post, unless a single report is larger. The hub refuses 32 MiB.
-const MAX_BYTES: usize = 8 << 20;
+/// The bytes from which a report is large. A post of small ones ends when it has as many.
+const LARGE: usize = 384 << 10;
 
 /// Most waiting drift reports. Each is only an event. The number of objects limits the other kinds.
 const MAX_DRIFTS: usize = 1000;
-
-/// Most waiting events of one autoscaler.
-const MAX_EVENTS: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
@@ -40,11 +43,18 @@ pub(super) struct Outbox {
     latest: BTreeMap<Key, Report>,
     /// Keys of reports that the hub has not received.
     due: BTreeSet<Key>,
+    /// The same for large reports, in the order of their turns.
+    due_alone: VecDeque<Key>,
+    was_last_large: bool,
     drifts: usize,
 }
 
 impl Outbox {
-    pub fn put(&mut self, mut report: Report) {
+    pub fn put(&mut self, report: Bounded) {
+        self.insert(report.into_report());
+    }
+
+    fn insert(&mut self, mut report: Report) {
         let key = key(&report);
         match &key {
             Key::Removed(object) => {
@@ -79,7 +89,7 @@ impl Outbox {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.due.is_empty()
+        self.due.is_empty() && self.due_alone.is_empty()
     }
 
     /// Returns the reports of the next post, also as JSON.
@@ -87,33 +97,45 @@ impl Outbox {
     /// # Errors
     /// If a report cannot be serialised, which is not known to happen.
     pub fn post(&mut self) -> serde_json::Result<(Vec<Report>, Vec<u8>)> {
-        let mut batch = self.take();
-        let mut body = serde_json::to_vec(&batch)?;
-        while body.len() > MAX_BYTES && batch.len() > 1 {
-            self.put_back(batch.split_off(batch.len() / 2));
-            body = serde_json::to_vec(&batch)?;
-        }
+        let batch = self.take();
+        let body = serde_json::to_vec(&batch)?;
         Ok((batch, body))
     }
 
     fn take(&mut self) -> Vec<Report> {
+        let turn = if self.was_last_large { None } else { self.due_alone.pop_front() };
+        self.was_last_large = turn.is_some();
+        if let Some(key) = turn {
+            return self.take_one(&key).into_iter().collect();
+        }
         let mut batch = Vec::new();
+        let mut bytes = 0;
         while batch.len() < MAX_BATCH
+            && bytes < LARGE
             && let Some(key) = self.due.pop_first()
         {
-            let is_sent_once = matches!(key, Key::Removed(_) | Key::Drift(_) | Key::Metrics)
-                || matches!(self.latest.get(&key), Some(Report::Instance { report: None, .. }));
-            if matches!(key, Key::Drift(_)) {
-                self.drifts -= 1;
-            }
-            if is_sent_once {
-                batch.extend(self.latest.remove(&key));
-            } else if let Some(report) = self.latest.get_mut(&key) {
-                batch.push(report.clone());
-                take_events(report);
+            let size = self.latest.get(&key).map_or(0, json_bytes);
+            if size < LARGE {
+                bytes += size;
+                batch.extend(self.take_one(&key));
+            } else if !self.due_alone.contains(&key) {
+                self.due_alone.push_back(key);
             }
         }
         batch
+    }
+
+    fn take_one(&mut self, key: &Key) -> Option<Report> {
+        let report = self.latest.get_mut(key)?;
+        self.drifts -= usize::from(matches!(key, Key::Drift(_)));
+        let is_sent_once = matches!(key, Key::Removed(_) | Key::Drift(_) | Key::Metrics)
+            || matches!(report, Report::Instance { report: None, .. });
+        if is_sent_once {
+            return self.latest.remove(key);
+        }
+        let sent = report.clone();
+        take_events(report);
+        Some(sent)
     }
 
     /// Queues a batch again after its post failed. Reports that were added since are newer.
@@ -136,7 +158,7 @@ impl Outbox {
                     add_events(take_events(&mut report), newer);
                     self.due.insert(key);
                 }
-                None => self.put(report),
+                None => self.insert(report),
             }
         }
     }
@@ -202,8 +224,8 @@ mod tests {
     #[test]
     fn the_newest_report_on_each_key_is_sent_once() {
         let mut outbox = Outbox::default();
-        outbox.put(status(1));
-        outbox.put(status(2));
+        outbox.put(status(1).into());
+        outbox.put(status(2).into());
         assert_eq!(outbox.take(), [status(2)]);
         assert!(outbox.take().is_empty() && outbox.is_empty());
     }
@@ -211,14 +233,14 @@ mod tests {
     #[test]
     fn a_failed_batch_is_sent_again_unless_it_is_outdated() {
         let mut outbox = Outbox::default();
-        outbox.put(status(1));
+        outbox.put(status(1).into());
         let batch = outbox.take();
         outbox.put_back(batch.clone());
         assert_eq!(outbox.take(), batch);
-        outbox.put(Report::Removed { key: web() });
+        outbox.put(Report::Removed { key: web() }.into());
         outbox.put_back(batch);
         assert_eq!(outbox.take(), [Report::Removed { key: web() }]);
-        outbox.put(status(3));
+        outbox.put(status(3).into());
         outbox.put_back(vec![Report::Removed { key: web() }]);
         assert_eq!(outbox.take(), [status(3)]);
     }
@@ -226,9 +248,9 @@ mod tests {
     #[test]
     fn events_are_sent_once_and_in_order() {
         let mut outbox = Outbox::default();
-        outbox.put(autoscaler("first"));
+        outbox.put(autoscaler("first").into());
         let batch = outbox.take();
-        outbox.put(autoscaler("second"));
+        outbox.put(autoscaler("second").into());
         outbox.put_back(batch);
         let sent = outbox.take();
         let Some(Report::Autoscaler { events, .. }) = sent.first() else { panic!("{sent:?}") };
@@ -242,30 +264,44 @@ mod tests {
     #[test]
     fn a_restarted_hub_receives_the_latest_report_on_each_object() {
         let mut outbox = Outbox::default();
-        outbox.put(status(1));
-        outbox.put(Report::Removed { key: ObjectKey::new("", "Service", "shop", "web") });
+        outbox.put(status(1).into());
+        outbox.put(Report::Removed { key: ObjectKey::new("", "Service", "shop", "web") }.into());
         assert_eq!(outbox.take().len(), 2);
         outbox.resend_all();
         assert_eq!(outbox.take(), [status(1)]);
     }
 
     #[test]
-    fn large_reports_are_split_into_several_posts() {
+    fn many_reports_are_split_into_several_posts() {
         let mut outbox = Outbox::default();
         for number in 0..40 {
             let key = ObjectKey::new("", "ConfigMap", "shop", &format!("large-{number}"));
-            let status = "x".repeat(1 << 20).into();
-            outbox.put(Report::Status { key, generation: 1, replicas: None, status });
+            let status = serde_json::json!({"log": "x".repeat(200 << 10)});
+            outbox.put(Report::Status { key, generation: 1, replicas: None, status }.into());
         }
         let mut posts = 0;
         let mut sent = 0;
         while !outbox.is_empty() {
             let (batch, body) = outbox.post().unwrap();
-            assert!(!batch.is_empty() && body.len() <= MAX_BYTES, "{} bytes", body.len());
+            assert!(!batch.is_empty() && body.len() <= 2 * LARGE, "{} bytes", body.len());
             posts += 1;
             sent += batch.len();
         }
-        assert_eq!(sent, 40);
-        assert!(posts < 12, "{posts} posts");
+        assert_eq!((sent, posts), (40, 20));
+    }
+
+    #[test]
+    fn large_report_that_never_arrives_blocks_no_other() {
+        let mut outbox = Outbox::default();
+        let allocated = [("example.com/a".to_owned(), "1".repeat(LARGE))].into();
+        let state = crate::link::ClusterState { allocated, ..Default::default() };
+        outbox.put(Report::Cluster(Box::new(state)).into());
+        for generation in 1..4 {
+            outbox.put(status(generation).into());
+            assert_eq!(outbox.take(), [status(generation)]);
+            let large = outbox.take();
+            assert!(matches!(large[..], [Report::Cluster(_)]));
+            outbox.put_back(large);
+        }
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::State;
 use crate::{
-    link::{MAX_NOTICES, Notice, NoticeKind, Notices, Report},
+    link::{Notice, NoticeKind, Notices, Report},
     tracked_object::{Content, Live, TrackedObject},
 };
 
@@ -59,15 +59,8 @@ impl State {
         self.board.is_reported = true;
         let mut report = Notices::default();
         for (key, (kind, detail)) in &self.board.notices {
-            let total = report.totals.entry(*kind).or_default();
-            *total += 1;
-            if *total <= MAX_NOTICES {
-                report.listed.push(Notice {
-                    key: key.clone(),
-                    kind: *kind,
-                    detail: detail.clone(),
-                });
-            }
+            *report.totals.entry(*kind).or_default() += 1;
+            report.listed.push(Notice { key: key.clone(), kind: *kind, detail: detail.clone() });
         }
         self.link.report(Report::Notices(report));
     }

@@ -26,7 +26,11 @@ use kogge_dns::{
 };
 use kogge_model::{ObjectKey, json, well_known::CORDON_TAINT};
 use kogge_owners::{inputs::Inputs, lineage};
-use kogge_state::{context::Context, kinds::is_withdrawn, reports::Reports};
+use kogge_state::{
+    context::Context,
+    kinds::is_withdrawn,
+    reports::{NameReport, Reports},
+};
 use kogge_sync::{
     canonical,
     gate::{self, Change},
@@ -40,6 +44,7 @@ use super::needs::{self, Bindings};
 const MAX_INSTANCES: usize = 20;
 
 const SILENT: &str = "the cluster does not answer";
+const OMITTED: &str = "its report lacks some names of the namespace, since they exceed a limit";
 const UNREPORTED: &str = "its agent has not reported the name, and may need an upgrade";
 
 pub(super) struct Reading<'a> {
@@ -56,7 +61,7 @@ pub(super) struct Reading<'a> {
 struct Site {
     cluster: Arc<Cluster>,
     contact: Contact,
-    entrances: Option<Vec<Entrance>>,
+    report: Option<NameReport>,
 }
 
 impl Site {
@@ -64,8 +69,18 @@ impl Site {
         &self.cluster.metadata.name
     }
 
+    fn entrances(&self) -> impl Iterator<Item = &Entrance> {
+        self.report.iter().flat_map(|it| &it.entrances)
+    }
+
     fn entrance(&self, object: &ObjectKey) -> Option<&Entrance> {
-        self.entrances.iter().flatten().find(|it| it.object == *object)
+        self.entrances().find(|it| it.object == *object)
+    }
+
+    /// Whether the report shows that the object has the name there, or that it has not.
+    fn is_known(&self, object: &ObjectKey) -> bool {
+        self.entrance(object).is_some()
+            || self.report.as_ref().is_some_and(|it| it.is_complete_for(&object.namespace))
     }
 
     fn sight(&self, object: &ObjectKey) -> Sight {
@@ -73,7 +88,8 @@ impl Site {
             (Contact::Dead, _) => Health::Down("the cluster is dead".to_owned()),
             (Contact::Silent | Contact::Doubted, _) => Health::Unknown(SILENT),
             (_, Some(entrance)) => entrance.health(),
-            _ if self.entrances.is_none() => Health::Unknown(UNREPORTED),
+            _ if self.report.is_none() => Health::Unknown(UNREPORTED),
+            _ if !self.is_known(object) => Health::Unknown(OMITTED),
             _ => Health::Down(format!("the cluster has no {} with this name yet", object.kind)),
         };
         let mut taints = self.cluster.spec.taints.iter();
@@ -99,7 +115,7 @@ impl<'a> Reading<'a> {
         let site = |cluster: &Arc<Cluster>| Site {
             cluster: cluster.clone(),
             contact: contact::of(cluster, &clusters, now),
-            entrances: self.reports.entrances(&cluster.metadata.name, self.name),
+            report: self.reports.entrances(&cluster.metadata.name, self.name),
         };
         let sites: Vec<Site> = clusters.iter().map(site).collect();
         self.is_waiting = sites.iter().any(|it| it.contact == Contact::Doubted);
@@ -142,7 +158,7 @@ impl<'a> Reading<'a> {
                 add(&key.namespace, &stored.spec.object);
             }
         }
-        for entrance in sites.iter().flat_map(|it| it.entrances.iter().flatten()) {
+        for entrance in sites.iter().flat_map(Site::entrances) {
             for owner in entrance.owners.iter().chain([&entrance.object]) {
                 add(&owner.namespace, &entrance.object);
             }
@@ -167,7 +183,7 @@ impl<'a> Reading<'a> {
             let Some(offer) = of_work.or_else(|| self.of_instance(&claim, site)) else { continue };
             claim.offers.push(offer);
             entrances.extend(site.entrance(&claim.object));
-            is_complete &= site.entrances.is_some() || site.contact == Contact::Dead;
+            is_complete &= site.is_known(&claim.object) || site.contact == Contact::Dead;
         }
         let known = claim.stored.as_ref().filter(|_| !is_complete);
         claim.needs = needs::of(cache, &entrances, known.map_or(&[], |it| &it.status.needs));
@@ -210,7 +226,7 @@ impl<'a> Reading<'a> {
     fn of_instance(&mut self, claim: &Claim, site: &Site) -> Option<Offer> {
         let cache = &self.hub.cache;
         let entrance = site.entrance(&claim.object);
-        if entrance.is_none() && site.entrances.is_some() {
+        if entrance.is_none() && site.is_known(&claim.object) {
             return None;
         }
         let stored = claim.stored.as_ref().filter(|it| !it.spec.origin.is_empty());
@@ -283,8 +299,12 @@ fn served(endpoint: &Value, sites: &[Site]) -> BTreeSet<String> {
     let is_listed =
         |it: &&Site| it.contact != Contact::Dead && records::has_cluster(endpoint, it.name());
     let listed: Vec<&Site> = sites.iter().filter(is_listed).collect();
-    let is_known = listed.iter().all(|it| it.entrances.is_some());
-    let entrances = listed.iter().flat_map(|it| it.entrances.iter().flatten());
+    let is_known = listed.iter().all(|site| {
+        let namespace = records::namespace_of_entrance(endpoint);
+        site.report.as_ref().is_some_and(|it| it.is_complete_for(namespace))
+            || site.entrances().any(|it| records::leads_to(endpoint, &it.object))
+    });
+    let entrances = listed.iter().flat_map(|it| it.entrances());
     let own = entrances.filter(|it| records::leads_to(endpoint, &it.object));
     let reported: BTreeSet<&str> = own.flat_map(|it| &it.addresses).map(String::as_str).collect();
     records::targets(endpoint)

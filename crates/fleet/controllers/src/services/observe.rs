@@ -17,7 +17,7 @@ use serde_json::json;
 use super::{
     ServicesController,
     decide::{Exporter, Importer, Observed},
-    sets::{self, Member, Members, Selection},
+    sets::{self, Member, Members, Reporting, Selection},
 };
 
 impl ServicesController {
@@ -110,7 +110,10 @@ impl ServicesController {
             let set = cluster_set(cluster)?.to_owned();
             let name = &cluster.name;
             let standing = self.hub.standing(name);
-            let (reporting, report) = self.report(name);
+            let (mut reporting, report) = self.report(name);
+            if reporting == Reporting::Current && report.may_omit(&seen.key) {
+                reporting = Reporting::Failing;
+            }
             let reserved = cluster.reserved.get(namespace);
             let reserved = reserved.map(|it| format!("namespace {it} is reserved on {name}"));
             let exporter = seen.exporters.get(name);

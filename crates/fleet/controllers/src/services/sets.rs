@@ -19,7 +19,7 @@ pub(super) enum Reporting {
     Current,
     /// The hub has no report yet.
     Awaited,
-    /// The agent cannot read the exports or the imports.
+    /// The agent cannot read the exports or the imports, or its report has no space for this one.
     Failing,
     /// The agent is too old.
     Never,

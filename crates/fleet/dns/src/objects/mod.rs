@@ -1,5 +1,6 @@
 //! Follows each name on a cluster from its object through the routes to the ready endpoints.
 
+mod builder;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -8,17 +9,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::kind::{HELM_RELEASE, KUSTOMIZATION};
 use kogge_model::{
-    ObjectKey, json,
+    ObjectKey,
+    budget::{Budget, Within, json_bytes},
+    json,
     object::{self, items, text},
     well_known::SERVICE_NAME_LABEL,
 };
 use kogge_sync::live::owner_labels;
 use serde_json::Value;
 
-use self::rules::{Route, service_key};
+use self::{
+    builder::Builder,
+    rules::{Route, service_key},
+};
 use crate::{
-    entrance::{Backend, Entrance, MAX_ADDRESSES, MAX_ENTRANCES, is_address},
-    settings::{GATEWAY_GROUP, Terms, may_have_names, names_of, normalized},
+    entrance::{ENTRANCES, Entrance, MAX_ADDRESSES, is_address},
+    settings::{GATEWAY_GROUP, may_have_names, names_of, normalized},
 };
 
 /// The parts of a cluster's objects that its entrances depend on.
@@ -69,47 +75,24 @@ impl Objects {
         self.0.values().any(|it| it.named.is_some())
     }
 
-    pub fn entrances(&self) -> Vec<Entrance> {
-        let ready: BTreeSet<&ObjectKey> =
-            self.0.values().filter_map(|it| it.serves.as_ref()).collect();
-        let mut all = Vec::new();
-        for live in self.0.values().filter_map(|it| it.named.as_deref()) {
-            all.extend(names_of(live).into_iter().map(|name| self.entrance(live, name, &ready)));
-        }
-        all.truncate(MAX_ENTRANCES);
-        all
-    }
-
-    fn entrance(&self, live: &Value, name: String, ready: &BTreeSet<&ObjectKey>) -> Entrance {
-        let key = ObjectKey::of(live);
-        let mut routes = BTreeMap::new();
-        let services: BTreeSet<ObjectKey> = match key.kind.as_str() {
-            "Service" => [key.clone()].into(),
-            "Ingress" => rules::of_ingress(live, &name),
-            _ => {
-                let all = self.0.iter().filter_map(|(key, it)| Some((key, it.route.as_ref()?)));
-                routes.extend(all.filter(|(_, route)| route.takes(live, &name)));
-                routes.values().flat_map(|it| it.services.clone()).collect()
+    /// The oldest objects of a namespace come first, so a new one pushes none of them out.
+    pub fn entrances(&self) -> Within<Entrance> {
+        let mut named: Vec<&Value> = self.0.values().filter_map(|it| it.named.as_deref()).collect();
+        named.sort_by_key(|it| text(it, "/metadata/creationTimestamp"));
+        let mut builder = Builder::new(&self.0);
+        let mut budget = Budget::new(ENTRANCES);
+        for live in named {
+            let namespace = object::namespace(live);
+            for name in names_of(live) {
+                if budget.is_cut(namespace) {
+                    break;
+                }
+                if let Some(entrance) = builder.entrance(live, name) {
+                    budget.add(namespace, json_bytes(&entrance), entrance);
+                }
             }
-        };
-        let behind = routes.keys().copied().chain(&services).filter_map(|it| self.0.get(it));
-        let further_owners: BTreeSet<_> = behind.flat_map(|it| it.owners.clone()).collect();
-        let backend = |service: ObjectKey| Backend {
-            selector: self.0.get(&service).map(|it| it.selector.clone()).unwrap_or_default(),
-            is_ready: ready.contains(&service),
-            service,
-        };
-        Entrance {
-            name,
-            terms: Terms::of(live),
-            owners: owners(live),
-            further_owners: further_owners.into_iter().collect(),
-            addresses: addresses(live),
-            is_unprogrammed: key.kind == "Gateway" && !object::is_true(live, "Programmed"),
-            routes: routes.into_keys().cloned().collect(),
-            backends: services.into_iter().map(backend).collect(),
-            object: key,
         }
+        budget.finish().with_cut(&builder.cut)
     }
 }
 

@@ -24,8 +24,8 @@ fn check(given: &[&Value], want: &[&str]) {
         Health::Serves { addresses, lacks } => [addresses, lacks].concat().join(" "),
         other => format!("{other:?}"),
     };
-    assert!(objects.entrances().iter().all(Entrance::is_valid));
-    assert_eq!(objects.entrances().iter().map(line).collect::<Vec<_>>(), want);
+    assert!(objects.entrances().entries().iter().all(Entrance::is_valid));
+    assert_eq!(objects.entrances().entries().iter().map(line).collect::<Vec<_>>(), want);
 }
 
 const NO_POD: &str = r#"Down("no pod is ready behind cart")"#;
@@ -81,4 +81,27 @@ fn gateway_has_the_backends_of_the_routes_that_it_has_accepted() {
         *changed.pointer_mut(path).unwrap() = value.into();
         check(&[&gateway, &changed], &[want]);
     }
+}
+
+#[test]
+fn routes_of_one_namespace_do_not_push_a_shared_gateway_out() {
+    let mut objects = Objects::default();
+    let mut gateway = json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",
+        "metadata": metadata("*.a.org"), "spec": {"listeners": [{"name": "http"}]}});
+    gateway["metadata"]["namespace"] = "edge".into();
+    objects.upsert(gateway);
+    let route = |namespace: &str, services: Vec<String>| {
+        let parent = json!({"parentRef": {"name": "web", "namespace": "edge"},
+            "conditions": [{"type": "Accepted", "status": "True"}]});
+        let backends: Value = services.iter().map(|it| json!({"name": it})).collect();
+        json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "HTTPRoute",
+            "metadata": {"name": "web", "namespace": namespace},
+            "spec": {"rules": [{"backendRefs": backends}]}, "status": {"parents": [parent]}})
+    };
+    objects.upsert(route("ads", (0..30_000).map(|it| format!("s{it}")).collect()));
+    objects.upsert(route("shop", vec!["web".to_owned()]));
+    let report = objects.entrances();
+    let [entrance] = report.entries() else { panic!("the Gateway has one name") };
+    assert_eq!(entrance.backends.last().unwrap().service.namespace, "shop");
+    assert_eq!(report.cut(), &["ads".to_owned()].into());
 }

@@ -46,6 +46,8 @@ pub(super) struct Observed {
     pub held: Option<(usize, usize)>,
     /// `None` until the agent has reported them.
     pub notices: Option<Notices>,
+    /// The condition about the parts that the agent's reports lack.
+    pub omissions: Option<Condition>,
     /// The data that Kustomizations and HelmReleases have left on the cluster.
     pub left: Vec<Left>,
     /// The time when its agent last dialled or sent something. `None` if the hub dials.
@@ -229,6 +231,11 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
         seen.state.as_ref().map(|it| &it.paused),
         seen.now,
     );
+    if let Some(omissions) = seen.omissions.clone() {
+        set_condition(&mut status.conditions, omissions, seen.now);
+    } else if seen.state.is_some() {
+        status.conditions.retain(|it| it.kind != condition::REPORT_INCOMPLETE);
+    }
     route::update(&mut status.conditions, seen, cluster);
     recovery::update(&mut status.conditions, seen, cluster);
     if let Some(of_agent) = &seen.notices {

@@ -145,6 +145,7 @@ impl ClusterController {
             state: self.reports.cluster(&key.name),
             held: self.reports.held_deletions(&key.name),
             notices: self.reports.notices(&key.name),
+            omissions: self.reports.omissions(&key.name),
             left: self.left_on(&key.name),
             last_contact: self.reports.last_contact(&key.name),
             relay: self.reports.relay(&key.name).or_else(|| self.hub.connectors.relay(&key.name)),

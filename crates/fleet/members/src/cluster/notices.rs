@@ -2,7 +2,7 @@
 //! contested fields. `status.notices` has them for programs, and a condition for each kind has the text.
 
 use jiff::Timestamp;
-use kogge_agent::link::{MAX_NOTICES, NoticeKind, Notices};
+use kogge_agent::link::{NOTICES, NoticeKind, Notices};
 use kogge_api::{
     Condition,
     ConditionStatus::{False, True},
@@ -37,7 +37,7 @@ pub(super) fn update(status: &mut ClusterStatus, sources: &Sources<'_>, now: Tim
         let mut notices: Vec<ObjectNotice> = reported.collect();
         if kind == DATA_LEFT {
             total += of_owners.len();
-            notices.extend(of_owners.iter().take(MAX_NOTICES).map(|left| {
+            notices.extend(of_owners.iter().take(NOTICES.entries).map(|left| {
                 let delete_on =
                     if left.cluster.is_some() { DeleteOn::Cluster } else { DeleteOn::Hub };
                 notice(kind, &left.key, left.message.clone(), Some(delete_on))

@@ -2,8 +2,8 @@
 //! store.
 //!
 //! The hub accepts reports about objects that it placed on the cluster, and about existing
-//! autoscalers. It shortens long texts, and limits the number of events that each cluster may
-//! cause.
+//! autoscalers. It limits the number of events that each cluster may cause. The sizes have their
+//! [bounds](kogge_agent::link::bounds), which also hold for the agents that the hub runs.
 
 use std::{
     collections::BTreeMap,
@@ -13,23 +13,12 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::link::{
-    ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault,
+    ENTRANCES, Outcome, Report,
+    bounds::{is_too_large, unknown_instead_of},
 };
-use kogge_api::{
-    fleet::AgentSummary,
-    kind::AUTOSCALER,
-    nodes::{Decisions, MAX_WORKLOADS},
-};
-use kogge_model::{
-    ObjectKey, locks,
-    secrets::without_values,
-    terminal::{is_control, printable},
-};
+use kogge_api::kind::AUTOSCALER;
+use kogge_model::{ObjectKey, budget::ALL_SHARES, locks, secrets::without_values};
 use kogge_state::{context::Context, reports::Reports};
-use kogge_sync::{
-    live::{self, LiveReport},
-    services::ServicesReport,
-};
 use serde::{
     Deserializer as _,
     de::{SeqAccess, Visitor},
@@ -37,30 +26,8 @@ use serde::{
 use serde_json::value::RawValue;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The largest body of a request with reports, in bytes. An agent sends 8 MiB at most, unless one
-/// report is larger.
+/// The largest body of a request with reports, in bytes. An agent sends 8 MiB at most.
 pub const LARGEST_POST: usize = 12 << 20;
-
-/// The largest report in bytes: the state of a cluster with thousands of nodes. Kubernetes objects
-/// are smaller.
-const LARGEST_REPORT: usize = 2 << 20;
-
-/// The largest report of an autoscaler: 5,000 nodes with the longest names, each with a message
-/// of its own that names a pod.
-const LARGEST_DECISIONS: usize = 4 << 20;
-
-/// The largest report of the exports and imports in a cluster set.
-const LARGEST_SERVICES: usize = 8 << 20;
-
-/// The bytes of all texts about the objects of one instance, and the images of one workload.
-const LARGEST_HEALTH: usize = 256 << 10;
-const MAX_IMAGES: usize = 16;
-
-/// The number of nodes in the decisions of an autoscaler. Kubernetes supports 5,000.
-const MAX_NODES: usize = 20_000;
-
-/// The number of its past changes, and of owners of waiting pods. An agent sends 200 at most.
-const MAX_LISTED: usize = 1_000;
 
 /// The number of reports in one request. An agent sends 500 at most.
 const MAX_REPORTS: usize = 2_000;
@@ -68,22 +35,6 @@ const MAX_REPORTS: usize = 2_000;
 /// The number of requests of one cluster that are read at a time. An agent sends one, and repeats
 /// it if it gets no answer.
 const CONCURRENT_POSTS: usize = 4;
-
-/// The characters of a message. Kubernetes allows no more in an event.
-const LONGEST_MESSAGE: usize = 1_024;
-
-/// The characters of a reason, a version or a hash.
-const LONGEST_NAME: usize = 128;
-
-/// The characters of a host with its port, and of the certificates of an authority.
-const LONGEST_ADDRESS: usize = 255;
-const LONGEST_AUTHORITY: usize = 16 << 10;
-
-/// An agent cannot delay the failover of its cluster for longer than a hub without observers does.
-const MAX_TAKEOVER_SECONDS: u32 = 300;
-
-/// The number of events of one autoscaler in one report. An agent keeps as many.
-const MAX_NOTES: usize = 50;
 
 /// The number of events that a cluster may cause at once, and the time until it may cause one more.
 const EVENTS: i32 = 500;
@@ -168,8 +119,7 @@ impl Intake {
     ) -> serde_json::Result<()> {
         let each = Each(|raw: &RawValue| {
             if is_too_large(raw.get()) {
-                tracing::warn!(target: "kogge_hub::pull::intake", cluster, bytes = raw.get().len(), "a report is too large");
-                return;
+                return record_too_large(reports, cluster, raw.get().as_bytes(), raw.get().len());
             }
             match serde_json::from_str(raw.get()) {
                 Ok(report) => {
@@ -186,189 +136,62 @@ impl Intake {
         serde_json::Deserializer::from_slice(post).deserialize_seq(each)
     }
 
-    /// Returns the report within the limits. `None` if it is about an unknown object.
-    fn accept(&self, hub: &Context, cluster: &str, report: Report) -> Option<Report> {
+    /// `None` if the report is about an unknown object, or would cause too many events.
+    fn accept(&self, hub: &Context, cluster: &str, mut report: Report) -> Option<Report> {
         let now = (hub.now)();
         let is_placed = |key: &ObjectKey| hub.works.hash(cluster, key).is_some();
         let is_autoscaler = |name: &str| hub.cache.get(&AUTOSCALER.key("", name)).is_some();
-        match report {
-            Report::Applied { key, hash, generation, outcome, scaled } => {
-                let is_known = is_placed(&key) && hash.len() <= LONGEST_NAME;
-                let outcome = match outcome {
-                    Outcome::Applied => Outcome::Applied,
-                    // Agents of older releases include values of a Secret in the API server's
-                    // error.
-                    Outcome::Conflict(it) => Outcome::Conflict(message(without_values(&key, it))),
-                    Outcome::Failed(it) => Outcome::Failed(message(without_values(&key, it))),
-                };
-                is_known.then_some(Report::Applied { key, hash, generation, outcome, scaled })
+        let is_accepted = match &mut report {
+            Report::Applied { key, outcome, .. } => {
+                // Agents of older releases include values of a Secret in the API server's error.
+                if let Outcome::Conflict(why) | Outcome::Failed(why) = outcome {
+                    *why = without_values(key, std::mem::take(why));
+                }
+                is_placed(key)
             }
-            Report::Status { ref key, .. } => is_placed(key).then_some(report),
-            Report::Drift(mut drift) => {
-                drift.what = message(drift.what);
+            Report::Status { key, .. } => is_placed(key),
+            Report::Drift(drift) => {
                 let is_known = is_placed(&drift.key) || hub.has_instance(cluster, &drift.key);
-                let is_accepted = is_known && self.allows_event(cluster, now);
-                is_accepted.then_some(Report::Drift(drift))
+                is_known && self.allows_event(cluster, now)
             }
-            Report::Cluster(mut state) => {
+            Report::Cluster(state) => {
                 if let Some(workloads) = &mut state.workloads {
-                    workloads.truncate(MAX_WORKLOADS);
                     workloads.retain(|it| is_placed(&it.key));
                 }
-                Some(Report::Cluster(Box::new(shorten_state(*state))))
+                true
             }
-            Report::Metrics(mut sample) => {
+            Report::Metrics(sample) => {
                 sample.limit(is_autoscaler);
-                Some(Report::Metrics(sample))
+                true
             }
-            Report::Autoscaler { name, .. } if !is_autoscaler(&name) => None,
-            Report::Autoscaler { name, status, mut events, decisions } => {
-                events.drain(..events.len().saturating_sub(MAX_NOTES));
-                events.retain_mut(|event| {
-                    event.reason = short_name(std::mem::take(&mut event.reason));
-                    event.message = message(std::mem::take(&mut event.message));
-                    self.allows_event(cluster, now)
-                });
-                let decisions = shorten_decisions(Arc::unwrap_or_clone(decisions)).into();
-                Some(Report::Autoscaler { name, status, events, decisions })
+            Report::Autoscaler { name, .. } if !is_autoscaler(name) => false,
+            Report::Autoscaler { events, .. } => {
+                events.retain(|_| self.allows_event(cluster, now));
+                true
             }
-            Report::Services(report) => Some(Report::Services(report.map(shorten_services))),
-            Report::Notices(mut notices) => {
-                notices.listed.truncate(4 * MAX_NOTICES);
-                for Notice { key, detail, .. } in &mut notices.listed {
-                    for it in [&mut key.group, &mut key.kind, &mut key.namespace, &mut key.name] {
-                        *it = printable(it).chars().take(253).collect();
-                    }
-                    *detail = message(printable(detail));
+            Report::Instance { owner, .. } => hub.has_instance(cluster, owner),
+            Report::Entrances(all) => {
+                // Agents of older releases end a longer list there, and do not report that.
+                if all.cut().is_empty() && all.entries().len() >= ENTRANCES.entries {
+                    *all = all.clone().with_cut(&[ALL_SHARES.to_owned()]);
                 }
-                Some(Report::Notices(notices))
+                true
             }
-            Report::Instance { owner, .. } if !hub.has_instance(cluster, &owner) => None,
-            Report::Instance { owner, report } => {
-                let report = report.map(|it| shorten_health(Arc::unwrap_or_clone(it)).into());
-                Some(Report::Instance { owner, report })
-            }
-            // The hub stores only numbers of these, removals that it waits for, and valid entrances.
-            Report::Entrances(_) | Report::Removed { .. } | Report::DeletionsHeld { .. } => {
-                Some(report)
-            }
-        }
+            Report::Services(_)
+            | Report::Notices(_)
+            | Report::Removed { .. }
+            | Report::DeletionsHeld { .. } => true,
+        };
+        is_accepted.then_some(report)
     }
 }
 
-fn is_too_large(report: &str) -> bool {
-    if report.starts_with(r#"{"Services":"#) {
-        return report.len() > LARGEST_SERVICES;
+/// Counts the content of a report as unknown, since the hub does not read it. `json` is its start.
+pub fn record_too_large(reports: &Reports, cluster: &str, json: &[u8], bytes: usize) {
+    tracing::warn!(target: "kogge_hub::pull::intake", cluster, bytes, "a report is too large");
+    if let Some(unknown) = unknown_instead_of(json) {
+        reports.record(cluster, unknown);
     }
-    let has_decisions = report.starts_with(r#"{"Autoscaler":"#);
-    let limit = if has_decisions { LARGEST_DECISIONS } else { LARGEST_REPORT };
-    report.len() > limit
-}
-
-fn shorten_services(report: Arc<ServicesReport>) -> Arc<ServicesReport> {
-    let mut report = Arc::unwrap_or_clone(report);
-    report.retain_valid();
-    for text in report.fault.iter_mut().chain(&mut report.refusal) {
-        *text = message(printable(text));
-    }
-    report.into()
-}
-
-/// Limits the lists and texts of decisions. No text grows, so the size of a report limits their sum.
-fn shorten_decisions(mut all: Decisions) -> Decisions {
-    fn keep<T>(items: &mut Vec<T>, most: usize) {
-        items.truncate(most);
-        items.shrink_to_fit();
-    }
-    let line = |text: &mut String| *text = message(std::mem::take(text)).replace(is_control, " ");
-    keep(&mut all.nodes, MAX_NODES);
-    let mut left = MAX_NODES;
-    for it in &mut all.nodes {
-        keep(&mut it.nodes, left);
-        left -= it.nodes.len();
-        it.nodes.iter_mut().chain([&mut it.reason, &mut it.message]).for_each(line);
-    }
-    all.changes.drain(..all.changes.len().saturating_sub(MAX_LISTED));
-    all.changes.shrink_to_fit();
-    for it in &mut all.changes {
-        [&mut it.node, &mut it.group, &mut it.message].into_iter().for_each(line);
-    }
-    keep(&mut all.pods, MAX_LISTED);
-    for it in &mut all.pods {
-        let texts =
-            [&mut it.namespace, &mut it.kind, &mut it.name, &mut it.reason, &mut it.message];
-        texts.into_iter().for_each(line);
-    }
-    all
-}
-
-/// Limits the health of an instance, so that it fits into the instance's status.
-fn shorten_health(mut report: LiveReport) -> LiveReport {
-    report.stamp = short_name(report.stamp);
-    report.objects.sort_by_key(|it| std::cmp::Reverse(it.health));
-    let mut bytes = 0;
-    report.objects.truncate(live::MAX_LISTED);
-    report.objects.retain_mut(|found| {
-        found.images.truncate(MAX_IMAGES);
-        for text in found.images.iter_mut().chain([&mut found.id, &mut found.message]) {
-            *text = message(printable(text));
-            bytes += text.len();
-        }
-        bytes <= LARGEST_HEALTH
-    });
-    report
-}
-
-/// Shortens the texts of a cluster's state, so that they fit into a condition.
-fn shorten_state(mut state: ClusterState) -> ClusterState {
-    state.kubernetes_version = short_name(state.kubernetes_version);
-    state.uid = short_name(state.uid);
-    if let Some(Err(unready)) = &mut state.ready {
-        unready.reason = short_name(std::mem::take(&mut unready.reason).into_owned()).into();
-        unready.message = message(std::mem::take(&mut unready.message));
-    }
-    if let Some(agent) = &mut state.agent {
-        agent.api_servers.retain(|it| is_host(&it.address) && is_host(&it.server_name));
-        agent.api_servers.truncate(AgentSummary::MAX_ADDRESSES);
-        if agent.certificate_authority.len() > LONGEST_AUTHORITY {
-            agent.certificate_authority.clear();
-        }
-        agent.takeover_seconds = agent.takeover_seconds.min(MAX_TAKEOVER_SECONDS);
-    }
-    state.other_autoscalers.truncate(4);
-    for name in &mut state.other_autoscalers {
-        *name = short_name(printable(name));
-    }
-    for workload in state.workloads.iter_mut().flatten() {
-        workload.cause = message(printable(&workload.cause));
-    }
-    state.faults.truncate(MAX_FAULTS);
-    for WorkloadFault { fault, .. } in &mut state.faults {
-        fault.reason = short_name(printable(&fault.reason));
-        fault.message = message(printable(&fault.message));
-    }
-    state
-}
-
-/// Whether a text is a host with an optional port. It becomes part of a URL, and must add no path.
-fn is_host(text: &str) -> bool {
-    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b".-_:[]".contains(&it);
-    (1..=LONGEST_ADDRESS).contains(&text.len()) && text.bytes().all(is_allowed)
-}
-
-fn short_name(text: String) -> String {
-    shorten(text, LONGEST_NAME)
-}
-
-fn message(text: String) -> String {
-    shorten(text, LONGEST_MESSAGE)
-}
-
-fn shorten(mut text: String, max_chars: usize) -> String {
-    if let Some((end, _)) = text.char_indices().nth(max_chars) {
-        text.truncate(end);
-    }
-    text
 }
 
 /// Calls a function for each element of a JSON array, without storing the array.
@@ -397,45 +220,6 @@ impl<'de, F: FnMut(&RawValue)> Visitor<'de> for Each<F> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_agent_names_only_hosts_as_its_api_servers() {
-        let names = ["kubernetes", "fd00::1", "a.internal/admin?", "me@a", ""];
-        let servers =
-            names.map(|it| serde_json::json!({"address": "[fd00::1]:6443", "serverName": it}));
-        let agent = serde_json::from_value(serde_json::json!({"apiServers": servers})).ok();
-        let kept = shorten_state(ClusterState { agent, ..ClusterState::default() }).agent.unwrap();
-        let kept: Vec<_> = kept.api_servers.iter().map(|it| it.server_name.as_str()).collect();
-        assert_eq!(kept, names[..2]);
-    }
-
-    #[test]
-    fn decisions_on_5000_nodes_pass_unchanged() {
-        let node = |number: usize| kogge_api::nodes::NodeDecision {
-            reason: "DisruptionBudget".to_owned(),
-            message: "m".repeat(400),
-            nodes: vec![format!("{number:0253}")],
-        };
-        let all = Decisions { nodes: (0..5_000).map(node).collect(), ..Decisions::default() };
-        let name = "a".to_owned();
-        let status = serde_json::Value::Null;
-        let decisions = all.clone().into();
-        let report = Report::Autoscaler { name, status, events: Vec::new(), decisions };
-        let report = serde_json::to_string(&report).unwrap();
-        assert!(!is_too_large(&report) && report.len() < LARGEST_POST);
-        assert!(shorten_decisions(all.clone()) == all);
-    }
-
-    #[test]
-    fn hostile_decisions_are_limited() {
-        let many = vec![serde_json::json!({}); 2 * MAX_LISTED];
-        let nodes = serde_json::json!({"message": "a\n".repeat(2_000), "nodes": vec![""; 15_000]});
-        let all = serde_json::json!({"nodes": [nodes, nodes], "changes": many, "pods": many});
-        let kept = shorten_decisions(serde_json::from_value(all).unwrap());
-        assert_eq!(kept.nodes.iter().map(|it| it.nodes.len()).sum::<usize>(), MAX_NODES);
-        assert_eq!((kept.changes.len(), kept.pods.len()), (MAX_LISTED, MAX_LISTED));
-        assert_eq!(kept.nodes[0].message, "a ".repeat(LONGEST_MESSAGE / 2));
-    }
 
     #[test]
     fn rate_limit_refills_with_time() {
@@ -474,11 +258,5 @@ mod tests {
         assert_eq!(read(r#"[{"a": 1}, 2"#), (false, 2));
         let many = format!("[{}0]", "0,".repeat(MAX_REPORTS));
         assert_eq!(read(&many), (false, MAX_REPORTS));
-    }
-
-    #[test]
-    fn texts_are_shortened_between_characters() {
-        assert_eq!(shorten("äöü".to_owned(), 2), "äö");
-        assert_eq!(shorten("äöü".to_owned(), 3), "äöü");
     }
 }

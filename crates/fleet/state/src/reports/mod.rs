@@ -11,6 +11,7 @@ pub mod failover_status;
 mod faults;
 mod newest;
 pub mod notices;
+mod omissions;
 pub mod peer_health;
 pub mod placement_status;
 mod services;
@@ -23,7 +24,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::{
-    link::{ClusterState, Outcome, Report, Unready},
+    link::{ClusterState, Outcome, Report, Unready, bounds::Bounded},
     metrics::Sample,
 };
 use kogge_api::nodes::Decisions;
@@ -32,8 +33,11 @@ use kogge_sync::{fault::Fault, live::Sight};
 use serde_json::Value;
 use tokio::time::Instant;
 
-pub use self::events::{ReportEvent, ReportEvents};
 use self::newest::{Newest, StoredReport};
+pub use self::{
+    entrances::NameReport,
+    events::{ReportEvent, ReportEvents},
+};
 
 /// The newest report of one cluster about one object.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -100,7 +104,9 @@ impl Reports {
         Self { inner: Arc::new(Mutex::new(inner)), events: events::channel().0 }
     }
 
-    pub fn record(&self, cluster: &str, mut report: Report) {
+    /// The only way in, also for the agents that the hub runs itself.
+    pub fn record(&self, cluster: &str, report: Report) {
+        let mut report = Bounded::from(report).into_report();
         if let Report::Cluster(state) = &mut report {
             self.record_pods(cluster, state);
         }

@@ -18,15 +18,12 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    ObjectReport, ReceivedSample, ReportEvent, capacity::ClusterCapacity, faults::ClusterFaults,
-    notices::FleetNotices,
+    ObjectReport, ReceivedSample, ReportEvent, capacity::ClusterCapacity,
+    entrances::ClusterEntrances, faults::ClusterFaults, notices::FleetNotices,
 };
 
 /// The longest status of a custom resource that is kept, in bytes. Some list every step they took.
 const LONGEST_CUSTOM_STATUS: usize = 32 << 10;
-
-/// The longest status of any other object, or of an autoscaler.
-const LONGEST_STATUS: usize = 256 << 10;
 
 /// A report whose status is JSON, which needs a tenth of the memory of a `Value`.
 #[derive(Clone, Default)]
@@ -56,8 +53,7 @@ pub(super) struct Newest {
     /// The states of clusters, without their workloads and the faults of pods.
     pub clusters: BTreeMap<String, ClusterState>,
     pub capacities: BTreeMap<String, ClusterCapacity>,
-    /// By cluster and name.
-    pub entrances: BTreeMap<String, BTreeMap<String, Vec<kogge_dns::Entrance>>>,
+    pub entrances: BTreeMap<String, ClusterEntrances>,
     pub claims_made: u64,
     pub faults: ClusterFaults,
     pub notices: FleetNotices,
@@ -93,8 +89,8 @@ impl Newest {
             }
             Report::Status { key, generation, replicas, status } => {
                 let is_custom = !is_aggregated(&key.group, &key.kind);
-                let longest = if is_custom { LONGEST_CUSTOM_STATUS } else { LONGEST_STATUS };
-                let status = compact(status, longest);
+                let status =
+                    if is_custom { compact(status, LONGEST_CUSTOM_STATUS) } else { status };
                 let StoredReport { report, status: text } = self.report(&key, &cluster);
                 // The object was created again. Older agents report no apply for that.
                 if generation < report.generation {
@@ -146,7 +142,6 @@ impl Newest {
             Report::Autoscaler { name, status, events, decisions } => {
                 self.decisions.entry(name.clone()).or_default().insert(cluster.clone(), decisions);
                 let statuses = self.autoscalers.entry(name.clone()).or_default();
-                let status = compact(status, LONGEST_STATUS);
                 if events.is_empty() && statuses.get(&cluster) == Some(&status) {
                     return None;
                 }

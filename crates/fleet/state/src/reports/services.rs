@@ -31,6 +31,10 @@ impl Reports {
             self.send(ReportEvent::Importers);
         }
         let [before, now] = [before, now].map(Option::unwrap_or_default);
+        if before.cut != now.cut {
+            self.send(ReportEvent::Importers);
+            self.notify(cluster);
+        }
         for [one, other] in [[&before, &now], [&now, &before]] {
             for key in one.keys().filter(|it| one.get(it) != other.get(it)) {
                 self.notify_service(&key);

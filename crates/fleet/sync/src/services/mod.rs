@@ -13,11 +13,15 @@ mod tests;
 mod updates;
 pub mod withdrawal;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::services::{GROUP, IMPORT};
-use kogge_model::{ObjectKey, names::dns_label};
+use kogge_model::{
+    ObjectKey,
+    budget::{Budget, is_unknown},
+    names::dns_label,
+};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -73,6 +77,9 @@ pub struct ServicesReport {
     pub fault: Option<String>,
     /// The error of an update that the cluster keeps refusing.
     pub refusal: Option<String>,
+    /// The namespaces whose names have exceeded their share.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub cut: BTreeSet<String>,
 }
 
 impl ServicesReport {
@@ -87,6 +94,18 @@ impl ServicesReport {
         })
     }
 
+    /// Whether the cluster may export a name although the report has no offer for it.
+    pub fn may_omit(&self, key: &ObjectKey) -> bool {
+        is_unknown(&self.cut, &key.namespace) && self.get(key).is_none_or(|it| it.offer.is_none())
+    }
+
+    /// Returns the entries of a budget, and records the namespaces that it has cut.
+    fn take_from<T>(&mut self, budget: Budget<T>) -> Vec<T> {
+        let kept = budget.finish().with_cut(&self.cut);
+        self.cut.clone_from(kept.cut());
+        kept.into_entries()
+    }
+
     /// Drops the entries that no agent of kogge sends, since other clusters would apply them.
     pub fn retain_valid(&mut self) {
         self.namespaces.retain(|name, _| dns_label(name).is_ok());
@@ -94,6 +113,18 @@ impl ServicesReport {
             names.retain(|name, found| {
                 dns_label(name).is_ok() && found.offer.iter().all(|it| it.spec.check().is_ok())
             });
+        }
+        let mut budget = Budget::new(survey::EXPORTS);
+        for (namespace, names) in &mut self.namespaces {
+            for (name, found) in names {
+                let Some(offer) = found.offer.take() else { continue };
+                let bytes = offer.spec.bytes() + survey::ENTRY_BYTES;
+                budget.add(namespace, bytes, (namespace.clone(), name.clone(), offer));
+            }
+        }
+        for (namespace, name, offer) in self.take_from(budget) {
+            let names = self.namespaces.entry(namespace).or_default();
+            names.entry(name).or_default().offer = Some(offer);
         }
     }
 }

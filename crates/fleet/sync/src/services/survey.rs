@@ -1,9 +1,13 @@
 //! Turns the objects of one cluster into its report, and into the updates of these objects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::{ObjectKey, object};
-use serde_json::{Value, json};
+use kogge_model::{
+    ObjectKey,
+    budget::{Budget, Limit, json_bytes},
+    object,
+};
+use serde_json::Value;
 
 use super::{
     DERIVED, Found, Offer, ServicesReport, Update, Verdicts, derived_key, import_key, is_imported,
@@ -13,14 +17,14 @@ use super::{
 };
 use crate::ownership::own_entry;
 
-/// The bytes of each part of a report. The hub drops a report of more than 8 MiB, and one namespace
-/// must not cause that. The oldest objects come first.
-const EXPORT_BYTES: usize = 1 << 20;
-const IMPORT_BYTES: usize = 4 << 20;
-const FOREIGN_BYTES: usize = 1 << 20;
+/// The budget of each part of a report. Together they stay below the hub's limit of 8 MiB. The oldest
+/// objects of a namespace come first.
+pub(super) const EXPORTS: Limit = Limit { entries: 10_000, bytes: 1 << 20 };
+const IMPORTS: Limit = Limit { entries: 40_000, bytes: 4 << 20 };
+const FOREIGN: Limit = Limit { entries: 10_000, bytes: 1 << 20 };
 
 /// The bytes of an entry's name and keys.
-const ENTRY_BYTES: usize = 120;
+pub(super) const ENTRY_BYTES: usize = 120;
 
 pub type Objects = BTreeMap<ObjectKey, Value>;
 
@@ -37,15 +41,6 @@ pub struct Local<'a> {
 pub struct Survey {
     pub report: ServicesReport,
     pub updates: Vec<Update>,
-}
-
-struct Budget(usize);
-
-impl Budget {
-    fn spend(&mut self, bytes: usize) -> bool {
-        self.0 = self.0.saturating_sub(bytes + ENTRY_BYTES);
-        self.0 > 0
-    }
 }
 
 fn by_age(all: &Objects) -> Vec<(&ObjectKey, &Value)> {
@@ -73,21 +68,19 @@ impl Survey {
 
     fn add_exports(&mut self, local: &Local<'_>) {
         let mut all = Vec::new();
-        let mut sizes = BTreeMap::<&str, usize>::new();
+        let mut budget = Budget::new(EXPORTS);
         for (key, export) in by_age(local.exports) {
             let service = ObjectKey::new("", "Service", &key.namespace, &key.name);
             let offer = Offer::read(export, local.services.get(&service));
             let bytes = offer.as_ref().map_or(0, |it| it.spec.bytes());
-            *sizes.entry(&key.namespace).or_default() += bytes + ENTRY_BYTES;
-            all.push((key, export, offer, bytes));
+            budget.add(&key.namespace, bytes + ENTRY_BYTES, key);
+            all.push((key, export, offer));
         }
-        // The largest namespace comes last, so that it cannot end the exports of others.
-        all.sort_by_key(|(key, ..)| sizes[key.namespace.as_str()]);
-        let mut budget = Budget(EXPORT_BYTES);
-        for (key, export, mut offer, bytes) in all {
-            let fits = budget.spend(bytes);
+        let fitting = BTreeSet::from_iter(self.report.take_from(budget));
+        for (key, export, mut offer) in all {
+            let fits = fitting.contains(key);
             if !fits && offer.is_ok() {
-                let message = format!("the cluster's exports exceed {} MiB", EXPORT_BYTES >> 20);
+                let message = format!("the cluster's exports exceed {} MiB", EXPORTS.bytes >> 20);
                 offer = Err(Invalid::export(message));
             }
             let verdict = local.verdicts.get(&import_key(key)).map(Vec::as_slice);
@@ -103,34 +96,38 @@ impl Survey {
     }
 
     fn add_records(&mut self, local: &Local<'_>) {
-        let mut budget = Budget(IMPORT_BYTES);
+        let mut budget = Budget::new(IMPORTS);
         for (key, service) in by_age(local.services) {
-            if let Some(Record { name, import }) = Record::read(service)
-                && budget.spend(json!(import).to_string().len())
-            {
-                self.record(&key.namespace, &name, |it| it.import = Some(import));
+            if let Some(record) = Record::read(service) {
+                let bytes = json_bytes(&record.import) + ENTRY_BYTES;
+                budget.add(&key.namespace, bytes, (&key.namespace, record));
             }
+        }
+        for (namespace, Record { name, import }) in self.report.take_from(budget) {
+            self.record(namespace, &name, |it| it.import = Some(import));
         }
     }
 
     fn add_imports(&mut self, local: &Local<'_>) {
-        let mut budget = Budget(FOREIGN_BYTES);
+        let mut foreign = Budget::new(FOREIGN);
         let is_own = |found: &&Value| own_entry(found).is_some() || is_imported(found);
         // Imported slices would add endpoints to another owner's Service.
         for (key, _) in local.services.iter().filter(|(_, it)| !is_own(it)) {
-            if let Some(name) = key.name.strip_prefix(DERIVED)
-                && budget.spend(name.len())
-            {
-                self.record(&key.namespace, name, |it| it.is_foreign = true);
+            if let Some(name) = key.name.strip_prefix(DERIVED) {
+                foreign.add(&key.namespace, name.len() + ENTRY_BYTES, (&key.namespace, name));
             }
         }
         for (key, import) in by_age(local.imports) {
             if is_own(&import) {
                 let service = local.services.get(&derived_key(key)).filter(is_own);
                 self.updates.extend(updates::of_import(import, service));
-            } else if budget.spend(key.name.len()) {
-                self.record(&key.namespace, &key.name, |it| it.is_foreign = true);
+            } else {
+                let entry = (&key.namespace, key.name.as_str());
+                foreign.add(&key.namespace, key.name.len() + ENTRY_BYTES, entry);
             }
+        }
+        for (namespace, name) in self.report.take_from(foreign) {
+            self.record(namespace, name, |it| it.is_foreign = true);
         }
     }
 }

@@ -16,7 +16,10 @@ use kogge_apiserver::{
 use kogge_gossip::Name;
 use kogge_members::{
     gossip::uid_of,
-    pull::{desired_stream, intake::LARGEST_POST},
+    pull::{
+        desired_stream,
+        intake::{LARGEST_POST, record_too_large},
+    },
 };
 use kogge_model::locks;
 use kogge_protocol::{AdmissionRequest, CLUSTERS, user_of};
@@ -175,18 +178,36 @@ impl Routes {
         relay: Option<&str>,
         body: Incoming,
     ) -> Result<Response<Body>, Refusal> {
+        // This comes first, so that no report can silence its agent.
+        self.reports.record_contact(name, relay, (self.hub.now)());
         let _permit = self.begin_post(name)?;
         // The agent has the same time limit, and sends the reports again.
-        let read = timeout(REQUEST_TIMEOUT, Limited::new(body, LARGEST_POST).collect()).await;
-        let bytes =
-            read.map_err(|_| error(408, "Timeout", "the reports did not arrive in time"))?;
-        let bytes = bytes.map_err(|it| error(400, "BadRequest", &it.to_string()))?;
-        self.reports.record_contact(name, relay, (self.hub.now)());
-        let recorded = self.intake.record(&self.hub, &self.reports, name, &bytes.to_bytes());
-        recorded.map_err(|it| error(400, "BadRequest", &format!("reports: {it}")))?;
+        let read = timeout(REQUEST_TIMEOUT, read_post(body)).await;
+        let (post, bytes) =
+            read.map_err(|_| error(408, "Timeout", "the reports did not arrive in time"))??;
+        if bytes > LARGEST_POST {
+            // It has one report. After a refusal, an older agent would send nothing else any more.
+            record_too_large(&self.reports, name, &post, bytes);
+        } else {
+            let recorded = self.intake.record(&self.hub, &self.reports, name, &post);
+            recorded.map_err(|it| error(400, "BadRequest", &format!("reports: {it}")))?;
+        }
         let authority = self.key_ids.of(&self.positions.authority.get());
         Ok(json_answer(&Receipt { metrics: true, term: self.reports.term(name), authority }))
     }
+}
+
+/// Returns at most [`LARGEST_POST`] bytes of a body, and its whole length.
+async fn read_post(mut body: Incoming) -> Result<(Vec<u8>, usize), Refusal> {
+    let mut kept = Vec::new();
+    let mut bytes = 0;
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|it| error(400, "BadRequest", &it.to_string()))?;
+        let Some(data) = frame.data_ref() else { continue };
+        bytes += data.len();
+        kept.extend_from_slice(&data[..data.len().min(LARGEST_POST - kept.len())]);
+    }
+    Ok((kept, bytes))
 }
 
 /// The last CA with the id of its key, which each receipt has.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    nodes::{FreeCapacity, MAX_WORKLOADS, WorkloadPods},
+    nodes::{FreeCapacity, WorkloadPods},
     reason,
 };
 use kogge_model::{Node, ObjectKey, Pod, Resources, object};
@@ -101,7 +101,6 @@ impl Situation<'_> {
         }
         let mut counted: Vec<_> = all.iter().map(|(name, pods)| self.count(*name, pods)).collect();
         counted.sort_by_key(|it| it.waiting == 0);
-        counted.truncate(MAX_WORKLOADS);
         counted
     }
 

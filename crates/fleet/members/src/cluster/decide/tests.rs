@@ -18,6 +18,7 @@ fn cluster(ready: Result<(), Unready>) -> Observed {
         state: Some(ClusterState { ready: Some(ready), ..ClusterState::default() }),
         held: None,
         notices: None,
+        omissions: None,
         left: Vec::new(),
         last_contact: None,
         relay: None,

@@ -7,13 +7,13 @@ use super::{NAME, STATE, Site, service};
 
 const MEMBERS: [&str; 3] = ["member1", "member2", "member3"];
 
-fn die_soon(site: &Site) {
+pub(super) fn die_soon(site: &Site) {
     for name in MEMBERS {
         site.hub.annotate(["cluster", name], "kogge.dev/dead-after=30s");
     }
 }
 
-fn await_death(site: &Site, name: &str) {
+pub(super) fn await_death(site: &Site, name: &str) {
     let dead = "jsonpath={.status.conditions[?(@.type=='Dead')].status}";
     site.hub.shows(["get", "cluster", name, "-o", dead], "True");
 }

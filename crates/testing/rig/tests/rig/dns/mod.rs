@@ -3,6 +3,7 @@
 mod entrances;
 mod faults;
 mod moves;
+mod neighbours;
 mod owners;
 
 use std::collections::VecDeque;

@@ -7,6 +7,8 @@ use std::{
 
 use kogge_model::well_known::UNREACHABLE_TAINT;
 
+use crate::trust::Trust;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
     pub name: String,
@@ -22,8 +24,8 @@ pub struct Cluster {
     pub ready: bool,
     /// The cluster leaves the fleet, and all workloads leave it.
     pub deleting: bool,
-    /// Namespaces in which this policy may place no new objects.
-    pub reserved: BTreeSet<String>,
+    /// Ask [`Cluster::exclusion`] about it.
+    pub trust: Trust,
     /// The TenantPolicy that keeps the object of this decision off the cluster.
     pub forbidden_by: Option<String>,
 }

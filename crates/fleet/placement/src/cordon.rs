@@ -19,10 +19,11 @@ pub fn has_movable_pods(kind: &str, has_replicas: bool) -> bool {
     has_replicas || matches!(kind, "CronJob" | "Job" | "Pod")
 }
 
-/// Whether the cluster has a cordon that is not tolerated. Nothing tolerates a TenantPolicy.
+/// Whether the cluster has a cordon that is not tolerated. Nothing tolerates a TenantPolicy, or a cluster
+/// that nobody has accepted.
 pub(crate) fn is_cordoned(cluster: &Cluster, tolerations: &[Toleration]) -> bool {
     let mut cordons = cluster.taints.iter().filter(|it| it.key == CORDON_TAINT);
-    cluster.forbidden_by.is_some()
+    cluster.exclusion(None).is_some()
         || cordons.any(|taint| !tolerations.iter().any(|it| tolerates(it, taint)))
 }
 

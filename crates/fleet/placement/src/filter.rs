@@ -8,6 +8,7 @@ use kogge_model::well_known::{CORDON_TAINT, NOT_READY_TAINT, UNREACHABLE_TAINT};
 use crate::{
     cluster::{Cluster, Taint},
     select::Template,
+    trust::Exclusion,
 };
 
 /// Why a cluster is not chosen. `Display` gives a sentence about the cluster, [`Omitted::in_short`]
@@ -25,6 +26,8 @@ pub enum Omitted {
     Reserved(String),
     /// The TenantPolicy of this name does not allow the cluster.
     Forbidden(String),
+    /// The hub has adopted the cluster, and nobody has accepted it.
+    NotAccepted,
     Leaving,
     /// The template is a Job or a Pod that has ended, and would run again there.
     HasEnded,
@@ -78,6 +81,7 @@ impl Omitted {
             Self::NotReady => "not ready",
             Self::Reserved(_) => "reserved the namespace",
             Self::Forbidden(_) => "not allowed by a TenantPolicy",
+            Self::NotAccepted => "not accepted",
             Self::Leaving => "being removed",
             Self::HasEnded => "would run it again",
             Self::MovedOff(_) => "failed or drained",
@@ -117,6 +121,7 @@ impl fmt::Display for Omitted {
                 )
             }
             Self::Forbidden(policy) => write!(f, "TenantPolicy {policy} does not allow it"),
+            Self::NotAccepted => f.write_str("the hub has adopted it, and nobody has accepted it"),
             Self::Leaving => f.write_str("it is being removed from the fleet"),
             Self::HasEnded => f.write_str("the object has ended, and would run again there"),
             Self::MovedOff(why) => write!(f, "the workload was moved away {why}"),
@@ -173,11 +178,11 @@ pub fn filter(
     if has_it {
         return None;
     }
-    if let Some(policy) = &cluster.forbidden_by {
-        return Some(Omitted::Forbidden(policy.clone()));
-    }
-    if cluster.reserved.contains(template.namespace) {
-        return Some(Omitted::Reserved(template.namespace.to_owned()));
+    match cluster.exclusion(Some(template.namespace)) {
+        Some(Exclusion::Reserved(namespace)) => return Some(Omitted::Reserved(namespace)),
+        Some(Exclusion::Forbidden(policy)) => return Some(Omitted::Forbidden(policy)),
+        Some(Exclusion::NotAccepted) => return Some(Omitted::NotAccepted),
+        None => {}
     }
     if let Some(taint) = untolerated(&cluster.taints, tolerations) {
         return Some(Omitted::Tainted(show(taint)));
@@ -286,7 +291,7 @@ mod tests {
 
     #[test]
     fn reserved_namespace_gets_no_new_objects() {
-        let cluster = Cluster { reserved: ["vault".to_owned()].into(), ..cluster() };
+        let cluster = Cluster { trust: cluster().trust.reserving("vault"), ..cluster() };
         let why = |namespace, has_it| {
             filter(&Template { namespace, ..template() }, None, &[], &cluster, has_it)
         };

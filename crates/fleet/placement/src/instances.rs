@@ -8,15 +8,18 @@ use kogge_api::policy::PolicySpec;
 use crate::{
     Cluster, Policy,
     filter::{matches, show, takes_new, untolerated},
+    trust::Exclusion,
 };
 
 /// Whether a cluster gets an instance, or keeps the one that it has.
 pub fn selects(policy: &Policy, cluster: &Cluster, has_it: bool) -> bool {
     let placement = &policy.spec.placement;
     let tolerations = &placement.cluster_tolerations;
+    // An instance takes nothing from other clusters. On one that nobody has accepted it waits at the gate,
+    // and is in place to take its objects over.
+    let exclusion = cluster.exclusion(policy.namespace.as_deref());
     let is_open = !cluster.deleting
-        && cluster.forbidden_by.is_none()
-        && policy.namespace.as_ref().is_none_or(|it| !cluster.reserved.contains(it))
+        && matches!(exclusion, None | Some(Exclusion::NotAccepted))
         && untolerated(&cluster.taints, tolerations).is_none()
         && takes_new(cluster, tolerations);
     placement.cluster_affinity.as_ref().is_none_or(|it| matches(it, cluster)) && (has_it || is_open)
@@ -69,7 +72,7 @@ mod tests {
             Cluster { ready: false, ..open.clone() },
             Cluster { deleting: true, ..open.clone() },
             Cluster { taints: vec![taint], ..open.clone() },
-            Cluster { reserved: ["shop".to_owned()].into(), ..open.clone() },
+            Cluster { trust: open.trust.clone().reserving("shop"), ..open.clone() },
         ] {
             assert_eq!(both(&closed), [false, true], "{closed:?}");
         }

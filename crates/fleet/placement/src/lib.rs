@@ -7,9 +7,9 @@
 //! `workload_affinity` is a further filter. `changes` finds the changes that affect a decision.
 //! `overrides` changes a template for each cluster, and `stages` orders the clusters of a rollout.
 //! `instances` chooses the clusters of an add-on, and `variables` fills in their names and labels.
-//! `claims` counts free capacity, and `spill` moves replicas off full clusters.
-//! `follow` keeps objects without pods beside their workloads, and `surplus` keeps old replicas until
-//! new ones are ready. `hazards` has the settings that division breaks, and `tenants` the limits of a tenant.
+//! `claims` counts free capacity, and `spill` moves replicas off full clusters. `follow` keeps objects
+//! without pods beside their workloads, and `surplus` keeps old replicas until new ones are ready. `hazards`
+//! has the settings that division breaks, `tenants` the limits of a tenant, and `trust` the clusters that count.
 //! The invariants are in docs/internals/placement.md.
 
 pub mod audit;
@@ -34,6 +34,7 @@ mod spread;
 pub mod stages;
 pub mod surplus;
 pub mod tenants;
+pub mod trust;
 pub mod variables;
 pub mod verification;
 pub mod webster;

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::object;
 pub use kogge_model::well_known::{ALLOW_OVERWRITE, RESERVED};
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 /// The annotation of a Cluster with further namespaces that are reserved there, separated by
@@ -83,8 +83,13 @@ impl Reserved {
     }
 }
 
+/// Whether a namespace belongs to Kubernetes or to kogge. No annotation opens these.
+pub fn is_system(namespace: &str) -> bool {
+    namespace.starts_with("kube-") || namespace == SYSTEM_NAMESPACE
+}
+
 /// The namespaces that are reserved on one cluster.
-pub fn on_cluster(annotations: &BTreeMap<String, String>) -> BTreeSet<String> {
+pub(crate) fn on_cluster(annotations: &BTreeMap<String, String>) -> BTreeSet<String> {
     let names = annotations.get(ON_CLUSTER).map(String::as_str).unwrap_or_default().split(',');
     names.map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
 }

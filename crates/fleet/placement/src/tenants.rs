@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kogge_api::tenant::TenantPolicy;
 use kogge_model::{ObjectKey, glob, sources::AllowedSources, well_known::HELM_REVISION_PREFIX};
 
-use crate::{Cluster, filter::matches};
+use crate::{Cluster, filter::matches, trust::Exclusion};
 
 /// The default limits nothing.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ impl Limits {
 
     pub fn cluster_refusal(&self, cluster: &Cluster) -> Option<String> {
         let policy = self.forbidding(cluster)?;
-        Some(format!("TenantPolicy {policy} does not allow cluster {}", cluster.name))
+        Some(Exclusion::Forbidden(policy.to_owned()).describe(&cluster.name))
     }
 
     /// The hub cannot know which cluster a kubeconfig reaches.

@@ -115,15 +115,17 @@ pub fn pending(hub: &Context, name: &str) -> Option<Message> {
 }
 
 /// Accepts all adopted clusters at the end of a recovery. They receive desired state from now on.
-pub async fn accept_all(hub: &Context) -> Result<(), Error> {
+/// Returns the written Clusters.
+pub async fn accept_all(hub: &Context) -> Result<Vec<Value>, Error> {
     let resource = CLUSTER.resource();
     let none = json!({"metadata": {"annotations": {ADOPTED: null}}});
+    let mut written = Vec::new();
     for (key, _) in hub.cache.all(CLUSTER.group, CLUSTER.name) {
         if pending(hub, &key.name).is_some() {
-            hub.client.merge(&resource, "", &key.name, None, &none).await?;
+            written.push(hub.client.merge(&resource, "", &key.name, None, &none).await?);
         }
     }
-    Ok(())
+    Ok(written)
 }
 
 /// The facts that the hub last sent to an agent, and the revision of the Cluster that it last read

@@ -11,9 +11,11 @@ use kogge_model::ObjectKey;
 use kogge_placement::{
     Cluster,
     stages::Stage,
+    trust::{Exclusion, Requester},
     verification::{api_version, run_kind},
 };
 use kogge_sync::canonical;
+use serde_json::Value;
 
 use crate::{
     HubState,
@@ -56,7 +58,7 @@ impl HubState {
                 ..CheckStatus::default()
             };
             let run = status.key();
-            let work = match self.check_refusal(rollout, &run, cluster) {
+            let work = match self.check_refusal(rollout, definition, &run, cluster) {
                 Some(why) => Err(why),
                 None => self.check_work(rollout, stage, definition, &run, cluster),
             };
@@ -69,20 +71,30 @@ impl HubState {
     fn check_refusal(
         &self,
         rollout: &Rollout,
+        definition: &ObjectKey,
         run: &ObjectKey,
         cluster: &Cluster,
     ) -> Option<String> {
         let own = &rollout.key.namespace;
-        if !own.is_empty() && (self.policies.is_reserved(own) || cluster.reserved.contains(own)) {
-            return Some(format!(
+        let requester = if own.is_empty() { Requester::Fleet } else { Requester::Namespace(own) };
+        let tenants = &self.hub.tenants;
+        let mut limits = tenants.limits_in(&run.namespace);
+        let stored = self.stored_definition(rollout, definition);
+        limits.0.extend(stored.iter().flat_map(|it| tenants.limits_without_exemption(it).0));
+        match self.policies.exclusion(cluster, requester, &limits) {
+            Some(Exclusion::Reserved(_)) => Some(format!(
                 "namespace {own} is reserved, so only a ClusterStagedRollout runs checks there"
-            ));
+            )),
+            Some(exclusion) => Some(exclusion.describe(&cluster.name)),
+            None => limits.kind_refusal(run),
         }
-        let limits = self
-            .hub
-            .tenants
-            .limits_of(&serde_json::json!({"metadata": {"namespace": run.namespace}}));
-        limits.cluster_refusal(cluster).or_else(|| limits.kind_refusal(run))
+    }
+
+    /// The versions that tell which tenants have written a definition: the hub's and the revision's.
+    fn stored_definition(&self, rollout: &Rollout, definition: &ObjectKey) -> Vec<Value> {
+        let staged =
+            rollout.revision(rollout.status.revision).and_then(|it| it.checks.get(definition));
+        self.hub.cache.value(definition).into_iter().chain(staged.map(Version::object)).collect()
     }
 
     fn check_work(

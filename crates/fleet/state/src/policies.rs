@@ -17,6 +17,8 @@ use kogge_placement::{
     changes::{is_affected_by_labels, may_select},
     reserved::{PolicyRights, Reserved},
     select::system::{self, SYSTEM_OBJECTS},
+    tenants::Limits,
+    trust::{self, Exclusion, Requester},
 };
 use kogge_view::SMALL_FLEET;
 use serde::Deserialize as _;
@@ -153,6 +155,16 @@ impl Policies {
     /// Whether only cluster-wide policies place the objects of a namespace.
     pub fn is_reserved(&self, namespace: &str) -> bool {
         locks::read(&self.reserved).has(namespace)
+    }
+
+    /// The reason why a cluster does not count for a requester with these limits.
+    pub fn exclusion(
+        &self,
+        cluster: &Cluster,
+        requester: Requester<'_>,
+        limits: &Limits,
+    ) -> Option<Exclusion> {
+        trust::exclusion(cluster, requester, &locks::read(&self.reserved), limits)
     }
 
     fn read_overrides(&self, cache: &Cache) {

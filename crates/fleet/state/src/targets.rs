@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kogge_api::{ConditionStatus, condition, find_condition, fleet};
 use kogge_model::well_known::LAST_APPLIED;
-use kogge_placement::{Cluster, cluster::Taint, reserved};
+use kogge_placement::{Cluster, cluster::Taint, trust::Trust};
 
 use super::kinds::LEAVING;
 
@@ -25,7 +25,7 @@ pub fn cluster(mut stored: fleet::Cluster) -> Cluster {
         ready: ready.is_some_and(|it| it.status == ConditionStatus::True),
         deleting: stored.metadata.deletion_timestamp.is_some()
             || stored.spec.taints.iter().any(|it| it.key == LEAVING),
-        reserved: reserved::on_cluster(&stored.metadata.annotations),
+        trust: Trust::of(&stored.metadata.annotations),
         forbidden_by: None,
         zones: stored.spec.all_zones(),
         taints: stored.spec.taints.iter().map(taint).collect(),

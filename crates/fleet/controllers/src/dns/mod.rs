@@ -33,6 +33,7 @@ use kogge_model::{
 use kogge_state::{
     context::Shared,
     kinds::{is_cluster, is_usage_only},
+    policies::Policies,
     reports::{ReportEvent, Reports},
     signals::{Signal, Wakes},
 };
@@ -49,6 +50,7 @@ const RESYNC: Duration = Duration::from_secs(30);
 
 pub struct DnsController {
     hub: Shared,
+    policies: Policies,
     reports: Reports,
     /// The names in each template, DNSName and DNSEndpoint.
     mentions: Mutex<Links>,
@@ -66,8 +68,8 @@ fn fleet() -> ObjectKey {
 }
 
 impl DnsController {
-    pub fn new(hub: Shared, reports: Reports) -> Self {
-        Self { hub, reports, mentions: Mutex::default(), inputs: Mutex::default() }
+    pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
+        Self { hub, policies, reports, mentions: Mutex::default(), inputs: Mutex::default() }
     }
 
     async fn apply(&self, effect: Effect) -> Result<(), Error> {
@@ -184,7 +186,7 @@ impl Controller for DnsController {
         }
         let mentions: Vec<_> = locks::lock(&self.mentions).referrers(key).cloned().collect();
         let mut reading = Reading::new(&self.hub, &self.reports, &key.name);
-        let mut seen = reading.observe(&mentions);
+        let mut seen = reading.observe(&mentions, &self.policies.clusters());
         let is_in_use = !reading.inputs.is_empty();
         let is_unsettled = self.record_inputs(key, reading.inputs) || reading.is_waiting;
         if let Some(endpoint) = &seen.endpoint {

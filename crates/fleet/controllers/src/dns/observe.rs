@@ -108,14 +108,22 @@ impl<'a> Reading<'a> {
     }
 
     /// `mentions` are the templates, DNSNames and DNSEndpoints that have the name.
-    pub fn observe(&mut self, mentions: &[ObjectKey]) -> Observed {
+    pub fn observe(
+        &mut self,
+        mentions: &[ObjectKey],
+        fleet: &[kogge_placement::Cluster],
+    ) -> Observed {
         let cache = &self.hub.cache;
         let now = (self.hub.now)();
         let clusters = cache.shared_all::<Cluster>(CLUSTER);
+        let accepted: BTreeMap<&str, _> =
+            fleet.iter().filter_map(|it| Some((it.name.as_str(), it.accepted()?))).collect();
         let site = |cluster: &Arc<Cluster>| Site {
             cluster: cluster.clone(),
             contact: contact::of(cluster, &clusters, now),
-            report: self.reports.entrances(&cluster.metadata.name, self.name),
+            report: accepted
+                .get(cluster.metadata.name.as_str())
+                .and_then(|it| self.reports.entrances(*it, self.name)),
         };
         let sites: Vec<Site> = clusters.iter().map(site).collect();
         self.is_waiting = sites.iter().any(|it| it.contact == Contact::Doubted);

@@ -1,9 +1,6 @@
 //! Reads the input of a decision from the hub's cache and the agents' reports.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{
     nodes::FreeCapacity,
@@ -78,8 +75,10 @@ fn read(
         clusters = policies.selections.narrow(clusters, policy, used);
     }
     let is_by_cluster_policy = policy.as_ref().is_some_and(|it| it.namespace.is_none());
-    if is_by_cluster_policy && clusters.iter().any(|it| !it.reserved.is_empty()) {
-        let open = |it: &Cluster| Cluster { reserved: BTreeSet::new(), ..it.clone() };
+    if is_by_cluster_policy
+        && clusters.iter().any(|it| it.exclusion(Some(&key.namespace)).is_some())
+    {
+        let open = |it: &Cluster| Cluster { trust: it.trust.without_reservations(), ..it.clone() };
         clusters = Arc::new(clusters.iter().map(open).collect());
     }
     if let Some(template) = &template {

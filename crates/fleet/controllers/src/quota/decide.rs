@@ -10,7 +10,7 @@ use kogge_api::{
     reason, set_condition,
 };
 use kogge_model::Resources;
-use kogge_placement::Cluster;
+use kogge_placement::{Cluster, trust::Exclusion};
 use kogge_state::{
     quotas::usage::{self, Amounts},
     reports::ObjectReport,
@@ -93,7 +93,8 @@ fn exclusion(seen: &Observed<'_>, cluster: &str) -> Option<&'static str> {
     let Some(cluster) = seen.clusters.iter().find(|it| it.name == cluster && !it.deleting) else {
         return Some("it is not in the fleet");
     };
-    let is_reserved = seen.is_reserved || cluster.reserved.contains(&seen.quota.metadata.namespace);
+    let exclusion = cluster.exclusion(Some(&seen.quota.metadata.namespace));
+    let is_reserved = seen.is_reserved || matches!(exclusion, Some(Exclusion::Reserved(_)));
     is_reserved.then_some("the namespace is reserved")
 }
 
@@ -172,7 +173,7 @@ mod tests {
 
     #[test]
     fn unknown_cluster_and_reserved_namespace_get_no_resource_quota() {
-        let clusters = [Cluster { reserved: ["shop".to_owned()].into(), ..cluster("eu") }];
+        let clusters = [Cluster { trust: cluster("eu").trust.reserving("shop"), ..cluster("eu") }];
         let plan = decide(&seen(&clusters));
         assert!(plan.by_cluster.is_empty());
         let want = "us: it is not in the fleet; eu: the namespace is reserved";

@@ -7,7 +7,8 @@ use kogge_api::{Condition, condition::SERVICES_SHARED, find_condition};
 use kogge_client::Error;
 use kogge_engine::runner::Requeue;
 use kogge_model::ObjectKey;
-use kogge_state::{adopt, kinds::stored_cluster, services::cluster_set};
+use kogge_placement::Cluster;
+use kogge_state::{kinds::stored_cluster, services::cluster_set};
 use kogge_sync::{
     gate::{self, Change},
     services::{FAILED, PENDING, ServicesReport},
@@ -19,10 +20,9 @@ const SHARED: &str = "Shared";
 const IMPORT_FAILED: &str = "ImportFailed";
 
 impl ServicesController {
-    /// The report of a cluster that nobody has accepted does not count, since its agent has chosen
-    /// its labels.
-    pub(super) fn report(&self, name: &str) -> (Reporting, Arc<ServicesReport>) {
-        match self.reports.services(name).filter(|_| adopt::pending(&self.hub, name).is_none()) {
+    pub(super) fn report(&self, cluster: &Cluster) -> (Reporting, Arc<ServicesReport>) {
+        let name = &cluster.name;
+        match cluster.accepted().and_then(|it| self.reports.services(it)) {
             _ if self.reports.cannot_share(name) => (Reporting::Never, Arc::default()),
             None => (Reporting::Awaited, Arc::default()),
             Some(report) if report.fault.is_some() => (Reporting::Failing, report),
@@ -33,15 +33,16 @@ impl ServicesController {
     pub(super) async fn reconcile_cluster(&self, name: &str) -> Result<Requeue, Error> {
         let works = &self.hub.works;
         let cluster = self.policies.cluster(name);
-        let Some(set) = cluster.as_ref().and_then(cluster_set) else {
-            works.end_sharing(name, self.reports.services(name).is_some());
+        let Some((cluster, set)) = cluster.as_ref().and_then(|it| Some((it, cluster_set(it)?)))
+        else {
+            works.end_sharing(name, self.reports.reports_services(name));
             return self
                 .hub
                 .set_cluster_condition(name, SERVICES_SHARED, None)
                 .await
                 .map(|()| None);
         };
-        let (reporting, report) = self.report(name);
+        let (reporting, report) = self.report(cluster);
         if !works.is_complete(name) {
             // The cluster's imports must be among its works before these are complete.
             for key in report.keys().filter(|it| works.shared_import(name, it).is_none()) {

@@ -110,7 +110,7 @@ impl ServicesController {
         let clusters = self.policies.clusters();
         clusters
             .iter()
-            .filter_map(|it| self.reports.services(&it.name))
+            .filter_map(|it| self.reports.services(it.accepted()?))
             .any(|it| it.get(key).is_some())
     }
 

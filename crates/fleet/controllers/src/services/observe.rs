@@ -6,13 +6,12 @@ use kogge_agent::link::Mode;
 use kogge_api::{fleet::SyncMode, kind::CLUSTER, work::ResourceBinding};
 use kogge_dns::contact::{self, Contact};
 use kogge_model::{ObjectKey, locks};
-use kogge_placement::Cluster;
+use kogge_placement::{Cluster, trust::Requester};
 use kogge_state::{
     kinds::{cluster_key, stored_cluster},
     services::{cluster_set, export_key},
 };
 use kogge_sync::gate::{self, Change};
-use serde_json::json;
 
 use super::{
     ServicesController,
@@ -104,18 +103,22 @@ impl ServicesController {
     /// `binding` is that of the hand-written import.
     fn members(&self, seen: &Observed, binding: Option<&ResourceBinding>) -> Members {
         let ObjectKey { namespace, name: service, .. } = &seen.key;
-        let in_namespace = json!({"metadata": {"namespace": namespace}});
-        let limits = self.hub.tenants.limits_without_exemption(&in_namespace);
+        let mut limits = self.hub.tenants.limits_in(namespace);
+        for stored in seen.export.iter().chain(&seen.import) {
+            limits.0.extend(self.hub.tenants.limits_without_exemption(stored).0);
+        }
+        // Only a cluster-wide policy places an export in a reserved namespace.
+        let is_placed = !seen.placed.is_empty();
+        let requester = if is_placed { Requester::Placed } else { Requester::Cluster }(namespace);
         let member = |cluster: &Cluster| {
             let set = cluster_set(cluster)?.to_owned();
             let name = &cluster.name;
             let standing = self.hub.standing(name);
-            let (mut reporting, report) = self.report(name);
+            let (mut reporting, report) = self.report(cluster);
             if reporting == Reporting::Current && report.may_omit(&seen.key) {
                 reporting = Reporting::Failing;
             }
-            let reserved = cluster.reserved.get(namespace);
-            let reserved = reserved.map(|it| format!("namespace {it} is reserved on {name}"));
+            let exclusion = |requester| self.policies.exclusion(cluster, requester, &limits);
             let exporter = seen.exporters.get(name);
             let lacks_agent = stored_cluster(&self.hub.cache, name)
                 .is_some_and(|it| it.spec.sync_mode == SyncMode::Pull && it.spec.id.is_empty());
@@ -127,7 +130,8 @@ impl ServicesController {
                     .get(namespace)
                     .map(|it| it.get(service).cloned().unwrap_or_default()),
                 last: self.hub.works.shared_import(name, &seen.key),
-                refusal: limits.cluster_refusal(cluster).or(reserved),
+                refusal: exclusion(requester).map(|it| it.describe(name)),
+                keeps_importers: exclusion(Requester::Placed(namespace)).is_none(),
                 selection: self.selection(seen, binding, cluster),
                 is_placed: exporter
                     .is_some_and(|it| *it == Exporter::Connecting || !it.slices().is_empty()),

@@ -45,6 +45,9 @@ pub(super) struct Member {
     pub last: Option<Import>,
     /// The reason why the namespace may not use this cluster.
     pub refusal: Option<String>,
+    /// In spite of a refusal, the clusters that already import from it go on. That holds for a namespace
+    /// that the whole fleet reserves, where running workloads stay too.
+    pub keeps_importers: bool,
     pub selection: Selection,
     /// The hub has placed an export there, beside a Service. Its copy may still be on its way.
     pub is_placed: bool,
@@ -111,7 +114,11 @@ pub(super) fn decide(members: &Members) -> BTreeMap<String, Share> {
 }
 
 fn share(member: &Member, all: &Members) -> Share {
-    let peers = || all.iter().filter(|(_, it)| it.set == member.set && it.refusal.is_none());
+    let counts = |name: &String, peer: &Member| {
+        let is_imported = || member.present().is_some_and(|it| it.sources.contains_key(name));
+        peer.refusal.is_none() || peer.keeps_importers && is_imported()
+    };
+    let peers = || all.iter().filter(|(name, it)| it.set == member.set && counts(name, it));
     let names = |holds: fn(&Member) -> bool| -> BTreeSet<String> {
         peers().filter(|(_, it)| holds(it)).map(|(name, _)| name.clone()).collect()
     };
@@ -238,6 +245,16 @@ mod tests {
     fn invalid_export_is_not_awaited() {
         let found = Some(Found { is_invalid: true, ..Found::default() });
         check([importer(), idle(), Member { is_placed: true, found, ..idle() }], None);
+    }
+
+    #[test]
+    fn namespace_that_the_fleet_reserves_keeps_its_imports_and_gets_no_new_ones() {
+        let refusal = Some("reserved".to_owned());
+        let reserved =
+            |member| Member { refusal: refusal.clone(), keeps_importers: true, ..member };
+        check([idle(), exporter(1, false), idle()].map(reserved), None);
+        check([importer(), exporter(1, false), idle()].map(reserved), Some(false));
+        check([importer(), idle(), exporter(1, false)].map(reserved), None);
     }
 
     #[test]

@@ -121,6 +121,11 @@ impl Tenants {
             "kind": KUSTOMIZATION.name, "metadata": owner.metadata, "spec": {"serviceAccountName": account}}))
     }
 
+    /// The limits of all objects in a namespace. A stored object may have more, from its writers.
+    pub fn limits_in(&self, namespace: &str) -> Limits {
+        self.limits_of(&serde_json::json!({"metadata": {"namespace": namespace}}))
+    }
+
     pub fn limits_at(&self, key: &ObjectKey) -> Limits {
         self.hub.cache.value(key).map(|it| self.limits_of(&it)).unwrap_or_default()
     }

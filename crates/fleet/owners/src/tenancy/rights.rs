@@ -7,7 +7,7 @@ use kogge_client::{Client, Error};
 use kogge_engine::{Engine, hub_client::checked_hub};
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, object, rbac::TENANT_ROLE, well_known::SYSTEM_NAMESPACE};
-use kogge_placement::reserved::Reserved;
+use kogge_placement::reserved::{self, Reserved};
 use serde_json::Value;
 
 use super::{
@@ -225,7 +225,7 @@ impl Tenants {
         let mut reserved = Reserved::new(self.tenancy.policies.reserved.clone());
         let live = self.hub.cache.value(&ObjectKey::new("", "Namespace", "", namespace));
         reserved.set(namespace, live.as_ref());
-        is_system(namespace) || namespace.starts_with("kube-") || reserved.has(namespace)
+        reserved::is_system(namespace) || reserved.has(namespace)
     }
 }
 

@@ -24,6 +24,7 @@ use crate::{
     cluster::Cluster,
     filter::matches,
     select::{Match, Template, best_match, fits},
+    trust::Exclusion,
     variables::substitute,
 };
 
@@ -52,7 +53,7 @@ impl OverridePolicy {
     /// The indexes of the rules for a cluster. An OverridePolicy has none for a cluster that
     /// reserves its namespace.
     pub fn rules_for(&self, cluster: &Cluster) -> Vec<usize> {
-        if self.namespace.as_ref().is_some_and(|it| cluster.reserved.contains(it)) {
+        if matches!(cluster.exclusion(self.namespace.as_deref()), Some(Exclusion::Reserved(_))) {
             return Vec::new();
         }
         let rules = self.spec.rules().enumerate();

@@ -146,7 +146,8 @@ fn policies_apply_by_scope_then_match_then_name() {
 
 #[test]
 fn only_cluster_policies_apply_in_a_reserved_namespace() {
-    let cluster = Cluster { reserved: ["shop".to_owned()].into(), ..Cluster::default() };
+    let cluster =
+        Cluster { trust: Cluster::default().trust.reserving("shop"), ..Cluster::default() };
     assert_eq!(["shop/a", "a"].map(|it| policy(it, "{}").rules_for(&cluster).len()), [0, 1]);
 }
 

@@ -7,6 +7,7 @@ use std::{
 
 use kogge_dns::Entrance;
 use kogge_model::budget::{Within, is_unknown};
+use kogge_placement::trust::Accepted;
 
 use super::{ReportEvent, Reports};
 
@@ -48,7 +49,8 @@ impl Reports {
     }
 
     /// `None` until the cluster's agent has reported, which older ones never do.
-    pub fn entrances(&self, cluster: &str, name: &str) -> Option<NameReport> {
+    pub fn entrances(&self, cluster: Accepted<'_>, name: &str) -> Option<NameReport> {
+        let cluster = cluster.name();
         // The report may be from before a downgrade of the agent.
         if self.cannot_share(cluster) {
             return None;

@@ -3,13 +3,19 @@
 use std::sync::Arc;
 
 use kogge_model::ObjectKey;
+use kogge_placement::trust::Accepted;
 use kogge_sync::services::ServicesReport;
 
 use super::{ReportEvent, Reports};
 
 impl Reports {
-    pub fn services(&self, cluster: &str) -> Option<Arc<ServicesReport>> {
-        self.lock().services.get(cluster).cloned()
+    pub fn services(&self, cluster: Accepted<'_>) -> Option<Arc<ServicesReport>> {
+        self.lock().services.get(cluster.name()).cloned()
+    }
+
+    /// Whether the cluster's agent takes itself for a member of a cluster set.
+    pub fn reports_services(&self, cluster: &str) -> bool {
+        self.lock().services.contains_key(cluster)
     }
 
     /// Whether the cluster's agent is too old for a cluster set.

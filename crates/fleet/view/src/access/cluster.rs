@@ -1,6 +1,6 @@
 //! Sends requests to the API of one cluster.
 
-use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
@@ -13,6 +13,7 @@ use kogge_client::{
     forward::{ResponseBody, splice},
 };
 use kogge_model::chain;
+use kogge_placement::trust::Exclusion;
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
@@ -38,14 +39,15 @@ const MAX_OPEN: usize = 5000;
 /// [`MAX_OPEN`] for requests through a relay, which must keep streams free for the agent.
 const MAX_OPEN_RELAYED: usize = 200;
 
-pub type NamespaceFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+/// The reason why a cluster does not count for a role in a namespace. It takes these two names.
+pub type Exclusions = Arc<dyn Fn(&str, &str) -> Option<Exclusion> + Send + Sync>;
 
 pub struct ClusterApi {
     pub name: String,
     state: watch::Sender<State>,
     direct: Arc<Permits>,
     relayed: Arc<Permits>,
-    is_reserved: NamespaceFilter,
+    exclusions: Exclusions,
 }
 
 #[derive(Default)]
@@ -79,8 +81,6 @@ pub(super) struct Facts {
     /// The reason why requests would fail, if there is one.
     pub outage: Option<String>,
     pub is_relayed: bool,
-    /// The namespaces that are reserved on this cluster alone.
-    pub reserved: BTreeSet<String>,
 }
 
 /// The cluster is reached with one client until this is dropped or replaced.
@@ -103,16 +103,10 @@ impl Drop for Connection {
 }
 
 impl ClusterApi {
-    pub(super) fn new(name: &str, is_reserved: NamespaceFilter) -> Self {
+    pub(super) fn new(name: &str, exclusions: Exclusions) -> Self {
         let direct = Permits::new(MAX_OPEN);
         let relayed = Permits::new(MAX_OPEN_RELAYED);
-        Self {
-            name: name.to_owned(),
-            state: watch::Sender::default(),
-            direct,
-            relayed,
-            is_reserved,
-        }
+        Self { name: name.to_owned(), state: watch::Sender::default(), direct, relayed, exclusions }
     }
 
     pub(super) fn set_facts(&self, facts: Facts) {
@@ -299,8 +293,8 @@ impl ClusterApi {
         })
     }
 
-    pub fn is_reserved(&self, namespace: &str) -> bool {
-        (self.is_reserved)(namespace) || self.state.borrow().facts.reserved.contains(namespace)
+    fn is_reserved(&self, namespace: &str) -> bool {
+        matches!((self.exclusions)(&self.name, namespace), Some(Exclusion::Reserved(_)))
     }
 
     /// Counts an open request of a user, until the permit is dropped. `forward` does this itself.
@@ -409,7 +403,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn requests_wait_for_the_next_agent_during_a_handover() {
-        let api = ClusterApi::new("eu", Arc::new(|_| false));
+        let api = ClusterApi::new("eu", Arc::new(|_, _| None));
         let _old = api.connect(agent(Some(200)));
         api.begin_handover();
         assert_eq!(post(&api, "/pods").await, (503, Some(HANDOVER_RETRY_SECONDS)));
@@ -423,7 +417,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn request_in_flight_is_repeated_only_if_that_is_harmless() {
         for (path, retry) in [("/pods/a/eviction", Some(HANDOVER_RETRY_SECONDS)), ("/pods", None)] {
-            let api = ClusterApi::new("eu", Arc::new(|_| false));
+            let api = ClusterApi::new("eu", Arc::new(|_, _| None));
             let _old = api.connect(agent(None));
             let (failed, ()) = tokio::join!(post(&api, path), async { api.begin_handover() });
             assert_eq!(failed, (503, retry));

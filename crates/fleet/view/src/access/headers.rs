@@ -3,7 +3,7 @@
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use kogge_apiserver::{User, status::Failure, websocket};
 use kogge_client::forward::IMPERSONATE_USER;
-use kogge_model::well_known::{CLUSTER_ADMINS, MASTERS, SYSTEM_NAMESPACE};
+use kogge_model::well_known::{CLUSTER_ADMINS, MASTERS};
 
 /// Headers that apply to one connection only (RFC 9110, 7.6.1).
 const HOP_BY_HOP: [&str; 6] =
@@ -59,9 +59,7 @@ pub(super) fn of_response(given: &HeaderMap, is_upgrade: bool) -> HeaderMap {
 fn is_system(user: &str, is_reserved: &dyn Fn(&str) -> bool) -> bool {
     match account_namespace(user) {
         Some(namespace) => {
-            namespace.starts_with("kube-")
-                || namespace == SYSTEM_NAMESPACE
-                || is_reserved(namespace)
+            kogge_placement::reserved::is_system(namespace) || is_reserved(namespace)
         }
         None => user.starts_with("system:"),
     }

@@ -12,11 +12,10 @@ pub mod proxy;
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{ConditionStatus, condition, find_condition, fleet::Cluster, reason};
-use kogge_placement::reserved;
 use tokio::{sync::watch, task::JoinSet};
 
 use self::cluster::Facts;
-pub use self::cluster::{ClusterApi, Connection, NamespaceFilter};
+pub use self::cluster::{ClusterApi, Connection, Exclusions};
 use crate::SMALL_FLEET;
 
 /// Reasons of a `Ready` condition that is not true, although the cluster may answer.
@@ -28,13 +27,13 @@ pub(crate) type ByName = BTreeMap<String, Arc<ClusterApi>>;
 #[derive(Clone)]
 pub struct ClusterApis {
     clusters: watch::Sender<ByName>,
-    is_reserved: NamespaceFilter,
+    exclusions: Exclusions,
 }
 
 impl ClusterApis {
     /// ServiceAccounts of reserved namespaces are never impersonated.
-    pub fn new(is_reserved: NamespaceFilter) -> Self {
-        Self { clusters: watch::Sender::default(), is_reserved }
+    pub fn new(exclusions: Exclusions) -> Self {
+        Self { clusters: watch::Sender::default(), exclusions }
     }
 
     /// The number of clusters in the fleet.
@@ -50,18 +49,18 @@ impl ClusterApis {
         self.clusters.borrow().values().cloned().collect()
     }
 
-    /// Whether a namespace is reserved in the whole fleet or on this cluster.
-    pub fn is_reserved(&self, cluster: &str, namespace: &str) -> bool {
-        self.get(cluster)
-            .map_or_else(|| (self.is_reserved)(namespace), |it| it.is_reserved(namespace))
+    /// Whether a role in a namespace shows nothing of a cluster: the namespace is reserved there, or
+    /// nobody has accepted the cluster.
+    pub fn withholds(&self, cluster: &str, namespace: &str) -> bool {
+        (self.exclusions)(cluster, namespace).is_some()
     }
 
-    /// The clusters on which a namespace is not reserved. `None` if it is reserved nowhere.
-    pub fn not_reserving(&self, namespace: &str) -> Option<Vec<String>> {
+    /// The clusters that a role in a namespace shows. `None` if it shows all, also those that have left.
+    pub fn shown_to(&self, namespace: &str) -> Option<Vec<String>> {
         let all = self.all();
-        let open = all.iter().filter(|it| !it.is_reserved(namespace));
+        let open = all.iter().filter(|it| !self.withholds(&it.name, namespace));
         let open: Vec<String> = open.map(|it| it.name.clone()).collect();
-        (open.len() < all.len() || (self.is_reserved)(namespace)).then_some(open)
+        (open.len() < all.len() || self.withholds("", namespace)).then_some(open)
     }
 
     /// Changes when a cluster joins or leaves.
@@ -108,7 +107,7 @@ impl ClusterApis {
         self.clusters.send_if_modified(|all| {
             let before = all.len();
             if let Some(cluster) = cluster {
-                let new = || Arc::new(ClusterApi::new(name, self.is_reserved.clone()));
+                let new = || Arc::new(ClusterApi::new(name, self.exclusions.clone()));
                 let api = all.entry(name.to_owned()).or_insert_with(new);
                 api.set_facts(facts(cluster));
             } else if let Some(api) = all.remove(name) {
@@ -127,6 +126,5 @@ fn facts(cluster: &Cluster) -> Facts {
         outage: outage.map(|it| it.message.clone()),
         is_relayed: condition(condition::CONNECTED)
             .is_some_and(|it| it.reason == reason::THROUGH_MEMBER),
-        reserved: reserved::on_cluster(&cluster.metadata.annotations),
     }
 }

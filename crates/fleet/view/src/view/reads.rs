@@ -142,8 +142,8 @@ impl FleetView {
         let mut warnings = summarize(warnings);
         if reserving > 0 {
             warnings.push(format!(
-                "the namespace is reserved on {reserving} of the clusters; to see their {}, you \
-                 need this right in all namespaces",
+                "the namespace is reserved on {reserving} of the clusters, or nobody has accepted \
+                 them; to see their {}, you need this right in all namespaces",
                 resource.plural
             ));
         }
@@ -159,7 +159,7 @@ impl FleetView {
             namespace.filter(|_| is_in_namespace && !request.is_allowed_everywhere())?;
         let apis = self.apis.clone();
         let namespace = namespace.to_owned();
-        let has = Arc::new(move |cluster: &str| apis.is_reserved(cluster, &namespace));
+        let has = Arc::new(move |cluster: &str| apis.withholds(cluster, &namespace));
         Some(Withheld { label: CLUSTER_LABEL, has })
     }
 }

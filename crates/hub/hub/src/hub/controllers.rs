@@ -136,7 +136,7 @@ impl Controllers {
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
         listeners.add(&mut start, failover);
         start.add(RolloutController::new(hub(), policies(), reports()).with_sources(git.clone()));
-        listeners.add(&mut start, DnsController::new(hub(), reports()));
+        listeners.add(&mut start, DnsController::new(hub(), policies(), reports()));
         start.add(HistoryController::new(hub(), policies()));
         start.add(RebalancerController::new(hub()));
         start.add(HpaController::new(hub()));

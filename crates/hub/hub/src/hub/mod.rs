@@ -38,6 +38,7 @@ use kogge_members::{
 use kogge_metrics::Registration;
 use kogge_model::well_known::KUBE_SYSTEM;
 use kogge_owners::tenancy::{Tenancy, Tenants};
+use kogge_placement::{tenants::Limits, trust::Requester};
 use kogge_plan::HubLocations;
 use kogge_plans::sandbox::Sandbox;
 use kogge_serving::{
@@ -321,7 +322,16 @@ fn start_dispatch(
 }
 
 fn cluster_apis(policies: Policies) -> ClusterApis {
-    ClusterApis::new(Arc::new(move |namespace| policies.is_reserved(namespace)))
+    ClusterApis::new(Arc::new(move |cluster, namespace| {
+        let all = policies.clusters();
+        let found = all.binary_search_by_key(&cluster, |it| &it.name).map(|at| &all[at]);
+        let unknown = kogge_placement::Cluster::default();
+        policies.exclusion(
+            found.unwrap_or(&unknown),
+            Requester::Namespace(namespace),
+            &Limits::default(),
+        )
+    }))
 }
 
 /// Serves the objects that the hub does not store: works, those of the clusters, and backups.

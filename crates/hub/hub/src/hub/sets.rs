@@ -1,7 +1,7 @@
 //! Completes the set of works of each cluster.
 //!
 //! An agent deletes objects only if its set lacks them and is complete. A set is complete once
-//! every template has been placed and rendered with that cluster ready.
+//! every template has been placed and rendered with that cluster ready and accepted.
 
 use std::{sync::Arc, time::Duration};
 
@@ -43,7 +43,7 @@ impl Dispatch {
         let mut begun = Vec::new();
         for cluster in self.policies.clusters().iter() {
             let has_answered = cluster.apis.is_some();
-            if has_answered {
+            if has_answered && cluster.accepted().is_some() {
                 begun.extend(works.begin_set(&cluster.name).map(|it| (cluster.name.clone(), it)));
             } else {
                 self.complete_set(&cluster.name);
@@ -119,7 +119,8 @@ impl Dispatch {
     pub fn complete_set(self: &Arc<Self>, cluster: &str) {
         let works = &self.hub.works;
         let is_failing = |it: &Taint| it.key == NOT_READY_TAINT || it.key == UNREACHABLE_TAINT;
-        let takes_works = |it: Cluster| it.ready && !it.taints.iter().any(is_failing);
+        let takes_works =
+            |it: Cluster| it.ready && it.accepted().is_some() && !it.taints.iter().any(is_failing);
         if !works.is_all_rendered() || !self.policies.cluster(cluster).is_some_and(takes_works) {
             return;
         }

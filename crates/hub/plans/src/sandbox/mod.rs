@@ -31,6 +31,7 @@ use kogge_engine::{
     runner::Controller as _,
 };
 use kogge_model::ObjectKey;
+use kogge_placement::trust::Exclusion;
 use kogge_state::{
     HubState,
     context::{Context, Shared},
@@ -229,6 +230,6 @@ fn context(live: &Context, server: ApiServer, cache: Cache) -> Shared {
         tenants,
         works,
         Departures::default(),
-        ClusterApis::new(Arc::new(|_| true)),
+        ClusterApis::new(Arc::new(|_, namespace| Some(Exclusion::Reserved(namespace.to_owned())))),
     )
 }

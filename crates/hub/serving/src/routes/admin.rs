@@ -83,7 +83,10 @@ impl Routes {
                 let mut answer = serde_json::json!(recovering);
                 answer["warnings"] = self.mark_clusters_ahead(user).await?.into();
                 let accepted = adopt::accept_all(&self.hub).await;
-                accepted.map_err(|it| error(500, "InternalError", &it.chain()))?;
+                // Placement resumes next, and would leave out a cluster that still seems adopted.
+                for cluster in accepted.map_err(|it| error(500, "InternalError", &it.chain()))? {
+                    self.hub.revisions.reached(&cluster).await;
+                }
                 let ended = self.hub.recovery.end((self.hub.now)());
                 ended.map_err(|it| error(500, "InternalError", &it.to_string()))?;
                 Ok(json_answer(&answer))

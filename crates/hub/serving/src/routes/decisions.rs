@@ -63,7 +63,7 @@ impl Routes {
         if let Some(namespace) = &selection.namespace {
             // As in the fleet view, a role in a reserved namespace shows no pods of a cluster.
             let is_open = |cluster: &str| {
-                selection.sees_all_pods || !self.hub.apis.is_reserved(cluster, namespace)
+                selection.sees_all_pods || !self.hub.apis.withholds(cluster, namespace)
             };
             all.retain(|it| !it.decisions.pods.is_empty() && is_open(&it.cluster));
             for entry in &mut all {

@@ -36,7 +36,7 @@ impl Routes {
         query: &str,
     ) -> Result<Response<Body>, Refusal> {
         let mut query = self.event_query(user, query)?;
-        let open = self.hub.apis.not_reserving(&query.namespace);
+        let open = self.hub.apis.shown_to(&query.namespace);
         if let Some(mut open) = open.filter(|_| self.may_list_events(user, "").is_err()) {
             open.push(HUB.to_owned());
             open.retain(|it| query.has_cluster(it));

@@ -380,3 +380,32 @@ fn autoscaler_evicts_nothing_until_a_freeze_ends_by_the_agents_clock() {
     rig.pass_seconds(300);
     assert_eq!(used_nodes(), 1);
 }
+
+#[test]
+fn accepted_cluster_keeps_the_objects_that_are_placed_on_it_only_then() {
+    let mut rig = kogge_rig::Rig::up(1);
+    let hub = rig.hub();
+    let cluster = rig.cluster("member1");
+    let uid = "configmap settings -o jsonpath={.metadata.uid}";
+    hub.apply(config_map("default", "settings", 1));
+    cluster.shows(VALUE, "<1>");
+    let before = cluster.get(uid);
+    rig.kill_agent("member1");
+    rig.unjoin("member1");
+    rig.pass_seconds(10);
+    rig.stored().apply(
+        "{apiVersion: cluster.karmada.io/v1alpha1, kind: Cluster, spec: {syncMode: Pull},
+          metadata: {name: member1, annotations: {kogge.dev/adopted: today}}}",
+    );
+    hub.patch("cluster member1", r#"{"metadata": {"managedFields": [{}]}}"#);
+    rig.start_agent("member1");
+    hub.apply(config_map("default", "settings", 2));
+    rig.pass_seconds(30);
+    rig.restart_hub();
+    rig.pass_seconds(30);
+    hub.shows("get resourcebinding settings-configmap -o json", "not accepted");
+
+    hub.annotate("cluster member1", "kogge.dev/adopted-");
+    cluster.shows(VALUE, "<2>");
+    assert_eq!(cluster.get(uid), before);
+}

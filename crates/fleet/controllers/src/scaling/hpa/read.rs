@@ -158,7 +158,7 @@ mod tests {
     }
 
     async fn check(metric: Value, want: Result<i128, &str>) {
-        let apis = ClusterApis::new(Arc::new(|_| false));
+        let apis = ClusterApis::new(Arc::new(|_, _| None));
         apis.update("eu", Some(&Cluster::default()));
         let api = apis.get("eu").unwrap();
         let _connection = api.connect(kogge_client::from_service(tower::service_fn(answer)));

@@ -69,7 +69,7 @@ impl Fleet {
     /// Mirrors and metrics each get a budget of this size.
     pub async fn with_budget(bytes: usize) -> Self {
         let hub = server().await;
-        let apis = ClusterApis::new(Arc::new(|_| false));
+        let apis = ClusterApis::new(Arc::new(|_, _| None));
         let mut view = FleetView::new(&hub, apis.clone(), Cache::default(), now);
         let own = Arc::get_mut(&mut view).unwrap();
         own.mirrors = Mirrors::new(

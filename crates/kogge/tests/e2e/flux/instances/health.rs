@@ -173,7 +173,7 @@ fn developer_sees_the_commit_and_the_health_in_her_namespace(fleet: &Instances) 
     hub.create("namespace directory");
     hub.create("serviceaccount jane -n default");
     hub.kubectl(
-        "create rolebinding jane -n directory --clusterrole=view --serviceaccount=default:jane",
+        "create rolebinding system:jane -n directory --clusterrole=view --serviceaccount=default:jane",
     )
     .ok();
     let [token, kubeconfig] = ["token", "jane"].map(|it| fleet.running.dir().join(it));
@@ -193,6 +193,9 @@ fn developer_sees_the_commit_and_the_health_in_her_namespace(fleet: &Instances) 
     assert_eq!(state(&why), STATES[1].2);
     assert!(!jane.kogge("why deploy/crash -n chart").out.contains("member1"));
     assert!(jane.kubectl("get deploy -n chart").err.contains("Forbidden"));
+    // No policy places a binding of this name, and the hub's role alone shows the workload of an instance.
+    fleet.members[0].lacks("rolebinding system:jane -n directory");
+    jane.kubectl("get deploy/crash.member1 -n directory").ok();
 
     hub.kogge("sim fail member2").ok();
     wait_until(PATIENCE, "she sees the silent cluster as unknown", || {

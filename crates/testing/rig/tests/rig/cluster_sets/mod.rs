@@ -223,3 +223,25 @@ fn objects_of_another_owner_stay_and_are_reported() {
     assert_eq!(sources(&rig), ["eu"]);
     assert!(condition(&rig, &cluster_key("asia"), "ServicesShared").contains("cluster set main"));
 }
+
+#[test]
+fn exports_in_system_and_reserved_namespaces_give_no_import() {
+    let rig = start();
+    let closed = ["kube-system", "kogge-system", "istio-system"];
+    for cluster in CLUSTERS {
+        for name in closed {
+            rig.cluster(cluster).apply(kogge_rig::instances::namespace(name));
+        }
+    }
+    rig.hub().apply(kogge_rig::instances::namespace("istio-system"));
+    rig.hub().annotate("namespace istio-system", "kogge.dev/reserved=true");
+    for name in closed {
+        for mut object in application(&json!({})) {
+            object["metadata"]["namespace"] = name.into();
+            rig.cluster("eu").apply(object);
+        }
+    }
+    export(&rig, "eu", &json!({}));
+    let imports = "serviceimports -A -o jsonpath={.items[*].metadata.namespace}";
+    assert_eq!(rig.cluster("asia").get(imports), NAMESPACE);
+}

@@ -65,3 +65,23 @@ fn name_that_the_reports_omit_stays_until_they_are_complete() {
     site.points_to("");
     assert!(!site.hub.get("cluster member1 -o json").contains("ReportIncomplete"));
 }
+
+#[test]
+fn cluster_that_nobody_has_accepted_gets_no_replicas_and_no_users() {
+    let mut site = Site::new();
+    // A Cluster that a user has applied counts as accepted.
+    site.hub.patch("cluster member3", r#"{"metadata": {"managedFields": [{}]}}"#);
+    site.rig.stored().annotate("cluster member3", "kogge.dev/adopted=today");
+    site.rig.kill_agent("member3");
+    site.rig.start_agent("member3");
+    site.rig.cluster("member3").apply(application());
+    site.hub.apply(namespace("shop"));
+    site.place(
+        "replicaScheduling: {replicaSchedulingType: Divided, replicaDivisionPreference: Weighted}",
+    );
+    site.hub.apply(application().replace("replicas: 2", "replicas: 6"));
+    site.pass(80);
+    site.points_to("12");
+    let shares = "resourcebinding web-deployment -n shop -o jsonpath={.spec.clusters[*].replicas}";
+    assert_eq!(site.hub.get(shares), "3 3");
+}

@@ -170,3 +170,24 @@ fn check_of_a_drained_canary_has_no_verdict() {
     shop.rig.pass_seconds(60);
     assert_eq!(shop.hub.get("clusterstagedrollout all -o jsonpath={.status.phase}"), "Stopped");
 }
+
+#[test]
+fn check_has_the_limits_of_the_writer_of_its_definition() {
+    let shop = with_checks(Way::Templates, "jobs: [{name: smoke}]");
+    shop.hub.apply(
+        "{apiVersion: kogge.dev/v1alpha1, kind: TenantPolicy, metadata: {name: second},
+          spec: {serviceAccounts: [{namespace: kogge-system, name: team}], clusters: {clusterNames: [member2]}}}",
+    );
+    let account = "kind: ServiceAccount, name: team, namespace: kogge-system";
+    shop.hub.apply(
+        "{apiVersion: v1, kind: ServiceAccount, metadata: {name: team, namespace: kogge-system}}",
+    );
+    shop.hub.apply(binding("default", "cluster-admin", account));
+    shop.commit("checks", &smoke_test("default", 0));
+    let writer = "serviceAccountName: team";
+    shop.hub.apply(kogge_rig::instances::kustomization("checks", "shop", "checks", writer));
+    shop.shows_ready("checks", "ReconciliationSucceeded");
+    shop.commit("app", &web("2"));
+    reports(&shop, "TenantPolicy second does not allow cluster member1");
+    assert_eq!(shop.cluster.get(JOBS), "");
+}

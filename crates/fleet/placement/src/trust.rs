@@ -1,0 +1,153 @@
+//! Answers whether a cluster, or a namespace on it, counts. Pure.
+//!
+//! The gate guards the writes to a cluster. This answer guards the trust in it: its share of replicas,
+//! its addresses in DNS, its exports, its checks, and its pods in a tenant's view. The facts are
+//! private, so that no feature composes an answer of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_api::hub_annotations::ADOPTED;
+
+use crate::{
+    Cluster,
+    reserved::{self, Reserved, is_system},
+    tenants::Limits,
+};
+
+/// The facts of one cluster. The default excludes nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Trust {
+    is_unaccepted: bool,
+    /// The namespaces that are reserved on this cluster alone.
+    reserved: BTreeSet<String>,
+}
+
+impl Trust {
+    pub fn of(annotations: &BTreeMap<String, String>) -> Self {
+        Self {
+            is_unaccepted: annotations.contains_key(ADOPTED),
+            reserved: reserved::on_cluster(annotations),
+        }
+    }
+
+    #[must_use]
+    pub fn reserving(mut self, namespace: &str) -> Self {
+        self.reserved.insert(namespace.to_owned());
+        self
+    }
+
+    /// The facts for the objects of a ClusterPropagationPolicy, which no reservation keeps out.
+    #[must_use]
+    pub fn without_reservations(&self) -> Self {
+        Self { is_unaccepted: self.is_unaccepted, reserved: BTreeSet::new() }
+    }
+}
+
+/// The origin of a wish to use a cluster.
+#[derive(Clone, Copy, Debug)]
+pub enum Requester<'a> {
+    /// A cluster-wide policy or rollout.
+    Fleet,
+    /// An object in this namespace of the hub, which a policy may place.
+    Placed(&'a str),
+    /// A user or a rollout with rights in this namespace of the hub.
+    Namespace(&'a str),
+    /// An object that a cluster has in this namespace, and that the hub has not placed.
+    Cluster(&'a str),
+}
+
+/// The reason why a cluster does not count. The first one that applies answers.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Exclusion {
+    /// Only cluster-wide policies use this namespace there.
+    Reserved(String),
+    /// The TenantPolicy of this name does not allow the cluster.
+    Forbidden(String),
+    /// Its labels and addresses are only the claims of its agent.
+    NotAccepted,
+}
+
+impl Exclusion {
+    pub fn describe(&self, cluster: &str) -> String {
+        match self {
+            Self::Reserved(namespace) => format!("namespace {namespace} is reserved on {cluster}"),
+            Self::Forbidden(policy) => {
+                format!("TenantPolicy {policy} does not allow cluster {cluster}")
+            }
+            Self::NotAccepted => format!("nobody has accepted cluster {cluster}"),
+        }
+    }
+}
+
+/// The proof that a cluster is accepted. The hub gives out its names and exports only for one.
+#[derive(Clone, Copy, Debug)]
+pub struct Accepted<'a>(&'a str);
+
+impl Accepted<'_> {
+    pub fn name(&self) -> &str {
+        self.0
+    }
+}
+
+impl Cluster {
+    pub fn accepted(&self) -> Option<Accepted<'_>> {
+        (!self.trust.is_unaccepted).then_some(Accepted(&self.name))
+    }
+
+    /// The answer for an object of a policy in this namespace, or of a cluster-wide one. The policies of
+    /// the fleet's reserved namespaces select nothing, and `forbidden_by` has the tenant's limits.
+    pub fn exclusion(&self, namespace: Option<&str>) -> Option<Exclusion> {
+        let requester = namespace.map_or(Requester::Fleet, Requester::Placed);
+        exclusion(self, requester, &Reserved::default(), &Limits::default())
+    }
+}
+
+/// `None` if the cluster counts for the requester.
+pub fn exclusion(
+    cluster: &Cluster,
+    requester: Requester<'_>,
+    fleet: &Reserved,
+    limits: &Limits,
+) -> Option<Exclusion> {
+    let here = |namespace: &str| cluster.trust.reserved.contains(namespace);
+    let reserved = match requester {
+        Requester::Fleet => None,
+        Requester::Placed(it) => here(it).then_some(it),
+        Requester::Namespace(it) => (here(it) || fleet.has(it)).then_some(it),
+        Requester::Cluster(it) => (here(it) || fleet.has(it) || is_system(it)).then_some(it),
+    };
+    if let Some(namespace) = reserved {
+        return Some(Exclusion::Reserved(namespace.to_owned()));
+    }
+    if let Some(policy) = cluster.forbidden_by.as_deref().or_else(|| limits.forbidding(cluster)) {
+        return Some(Exclusion::Forbidden(policy.to_owned()));
+    }
+    cluster.trust.is_unaccepted.then_some(Exclusion::NotAccepted)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn less_trusted_requester_is_kept_out_of_more_namespaces() {
+        let cluster = Cluster { trust: Trust::default().reserving("vault"), ..Cluster::default() };
+        let fleet = Reserved::new(vec!["velero".to_owned()]);
+        let all = ["shop", "vault", "velero", "kube-system", "kogge-system"];
+        let closed = |requester: fn(&'static str) -> Requester<'static>| {
+            all.map(|it| exclusion(&cluster, requester(it), &fleet, &Limits::default()).is_some())
+        };
+        assert_eq!(closed(|_| Requester::Fleet), [false; 5]);
+        assert_eq!(closed(Requester::Placed), [false, true, false, false, false]);
+        assert_eq!(closed(Requester::Namespace), [false, true, true, false, false]);
+        assert_eq!(closed(Requester::Cluster), [false, true, true, true, true]);
+    }
+
+    #[test]
+    fn adopted_cluster_counts_for_nobody() {
+        let trust = Trust::of(&[(ADOPTED.to_owned(), "today".to_owned())].into());
+        let cluster = Cluster { trust: trust.without_reservations(), ..Cluster::default() };
+        assert_eq!(cluster.exclusion(None), Some(Exclusion::NotAccepted));
+        assert!(cluster.accepted().is_none());
+    }
+}

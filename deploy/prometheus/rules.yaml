@@ -223,7 +223,7 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: A cluster gets no changes since a recovery.
+      summary: A part of a cluster gets no changes since a recovery.
       description: The cluster {{ $labels.cluster }} may run a newer release than the backup had. Let its staged rollouts reach it again.
       runbook: docs/operations/recovery.md#a-cluster-is-ahead-of-the-hub
 

@@ -69,6 +69,7 @@ impl Capacity {
             accepts_slices: true,
             shares_services: true,
             watches_instances: true,
+            holds_namespaces: true,
             ..ClusterState::default()
         };
         let mut reported = None;

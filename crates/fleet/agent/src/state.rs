@@ -8,6 +8,7 @@ mod census;
 mod desired;
 mod drift;
 mod events;
+mod holds;
 mod notices;
 mod queue;
 mod results;
@@ -43,7 +44,7 @@ pub(crate) enum Step {
 }
 
 pub(crate) struct State {
-    /// The cluster's name and its paused namespaces. The works have passed the rest of the gate.
+    /// The cluster's name, and its paused and held namespaces. The works have passed the rest of the gate.
     pub standing: Standing,
     link: Arc<dyn HubLink>,
     now: fn() -> Timestamp,
@@ -65,6 +66,8 @@ pub(crate) struct State {
     /// The keys of a set of works that is not complete yet.
     pass: Option<BTreeSet<ObjectKey>>,
     complete: bool,
+    /// The namespaces that are ahead by the hub's last message.
+    ahead: BTreeSet<String>,
     /// The last message, if it was a `Cause`.
     cause: Option<(ObjectKey, Arc<str>)>,
     guard: DeletionGuard,
@@ -101,6 +104,7 @@ impl State {
             retries: BTreeSet::new(),
             pass: None,
             complete: false,
+            ahead: BTreeSet::new(),
             cause: None,
             guard: DeletionGuard::default(),
             tally: Tally::default(),

@@ -1,24 +1,27 @@
 //! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
 
-use kogge_api::{
-    condition::FROZEN,
-    find_condition,
-    fleet::{AgentTimes, paused_namespaces},
-};
+use kogge_api::{condition::FROZEN, find_condition, fleet::paused_namespaces};
 use kogge_sync::gate::{self, Request, Standing, Wait};
 
-use crate::{adopt, ahead::Ahead, context::Context, kinds::stored_cluster};
+use crate::{
+    adopt,
+    ahead::{self, Ahead},
+    context::Context,
+    kinds::stored_cluster,
+};
 
 impl Context {
     pub fn standing(&self, cluster: &str) -> Standing {
         let stored = stored_cluster(&self.cache, cluster);
         let frozen = stored.as_ref().and_then(|it| find_condition(&it.status.conditions, FROZEN));
-        let ahead = || Some(Ahead::of(&stored.as_ref()?.metadata)?.message(cluster));
+        let mark = stored.as_ref().and_then(|it| Ahead::of(&it.metadata));
+        let as_whole = mark.as_ref().filter(|it| it.held().is_none()).map(|it| it.message(cluster));
         Standing {
             closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
             cluster: cluster.to_owned(),
             is_recovering: self.recovery.is_active(),
-            unaccepted: adopt::pending(self, cluster).or_else(ahead),
+            unaccepted: adopt::pending(self, cluster).or(as_whole),
+            ahead: mark.map(|it| it.holds_for_gate(cluster)).unwrap_or_default(),
             paused: stored.as_ref().map(|it| paused_namespaces(&it.metadata)).unwrap_or_default(),
             times: stored.map(|it| it.spec.changes.state(&it.metadata, (self.now)())),
         }
@@ -28,7 +31,7 @@ impl Context {
     /// namespaces.
     pub fn standing_for_agent(&self, cluster: &str) -> Standing {
         if let Some(it) = stored_cluster(&self.cache, cluster) {
-            self.works.set_first_times(cluster, AgentTimes::of(&it.spec.changes, &it.metadata));
+            self.works.set_first_times(cluster, ahead::agent_times(&it));
         }
         self.standing(cluster)
     }

@@ -34,7 +34,8 @@ impl DepartedController {
     async fn sweep(&self, cluster: &str) -> Result<Requeue, Error> {
         let hub = &self.0;
         let secrets = Resource::secrets();
-        let Ok(pass) = gate::decide(&hub.fleet.standing(cluster), Change::Repair) else {
+        let Ok(pass) = gate::decide(&hub.fleet.standing(cluster).about_all(), Change::Repair)
+        else {
             return Ok(Some(NEXT_SWEEP));
         };
         if hub.fleet.outage(cluster).await.is_some() {

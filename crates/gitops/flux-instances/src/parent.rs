@@ -24,7 +24,7 @@ use kogge_model::{
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
 };
 use kogge_owners::{
-    lineage::{has_instances, key_on},
+    lineage::{has_instances, key_on, parent_of},
     owner::Owner,
 };
 use kogge_placement::{
@@ -229,7 +229,9 @@ impl Parents {
             let has_it =
                 instances.get(&cluster.name).is_some_and(|instance| !instance.is_deleting());
             if has_it && !selects(policy, cluster, true) {
-                let standing = Standing { is_recovering, ..self.hub.fleet.standing(&cluster.name) };
+                let parent = instances.get(&cluster.name).and_then(|it| parent_of(&it.stored));
+                let standing = self.hub.fleet.standing(&cluster.name).about(&parent);
+                let standing = Standing { is_recovering, ..standing };
                 let waits = gate::decide(&standing, Change::Removal).err();
                 let taken = leaving::taken_on(&self.hub, &cluster.name);
                 all.insert(cluster.name.clone(), Dropped { taken, waits });

@@ -93,14 +93,24 @@ pub struct AgentTimes {
     /// See [`paused_namespaces`]. Older agents skip them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub paused: BTreeSet<String>,
+    /// The namespaces in which the cluster is ahead of a restored hub. The empty name stands for the
+    /// objects without a namespace. Older agents skip them, so the hub holds their whole cluster.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub ahead: BTreeSet<String>,
 }
 
 impl AgentTimes {
+    #[must_use]
+    pub fn with_ahead(self, ahead: BTreeSet<String>) -> Self {
+        Self { ahead, ..self }
+    }
+
     pub fn of(changes: &ChangeTimes, cluster: &ObjectMeta) -> Self {
         Self {
             changes: changes.clone(),
             open_until: cluster.annotations.get(OPEN_UNTIL).cloned(),
             paused: paused_namespaces(cluster),
+            ahead: BTreeSet::new(),
         }
     }
 

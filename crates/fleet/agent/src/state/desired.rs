@@ -41,29 +41,18 @@ impl State {
             Desired::Autoscalers(autoscalers) => {
                 self.autoscalers.send_replace(Some(autoscalers));
             }
-            Desired::Times(times) if times.paused != self.standing.paused => {
+            Desired::Times(times) => {
                 self.set_paused(times.paused);
+                self.ahead = times.ahead;
+                self.update_held();
             }
             // Other tasks of the agent get these.
-            Desired::Times(_) | Desired::Watch { .. } | Desired::Sharing(_) => {}
+            Desired::Watch { .. } | Desired::Sharing(_) => {}
             Desired::DeletionsApproved => {
                 self.guard.approve();
                 self.enqueue_all();
             }
         }
-    }
-
-    /// During a pause no object counts as applied, so that no failover takes its unready pods for a fault.
-    /// After it the agent applies all again, since the restore may have changed any of them.
-    fn set_paused(&mut self, paused: BTreeSet<String>) {
-        let changed = &self.standing.paused ^ &paused;
-        for (key, tracked) in &mut self.objects {
-            if changed.contains(&key.namespace) && !tracked.has_finished {
-                tracked.applied = None;
-            }
-        }
-        self.standing.paused = paused;
-        self.enqueue_all();
     }
 
     fn put(&mut self, work: Arc<Work>, request: Option<Arc<str>>) {
@@ -162,6 +151,7 @@ impl State {
             }
         }
         self.complete = true;
+        self.update_held();
         self.enqueue_all();
     }
 }

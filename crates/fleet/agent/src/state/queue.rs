@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kogge_model::ObjectKey;
-use kogge_sync::gate::{self, Request, Wait};
+use kogge_sync::gate::Wait;
 use tokio::time::Instant;
 
 use super::{State, Step, StepLog, events::report_status};
@@ -32,11 +32,7 @@ impl State {
                         self.objects.remove(&key);
                     }
                 }
-                _ if let Err(wait) =
-                    gate::decide(&self.standing, Request::repair_in(&key.namespace)) =>
-                {
-                    self.hold(&key, &wait);
-                }
+                _ if let Some(wait) = self.wait_of(&key) => self.hold(&key, &wait),
                 Action::Apply(_) if self.namespace_comes_first(&key) => {
                     self.retry_in(&key, Duration::from_millis(10));
                 }
@@ -71,7 +67,7 @@ impl State {
         None
     }
 
-    /// Reports that an object waits for a restore.
+    /// Reports that an object waits for a restore, or for a rollout after a recovery.
     fn hold(&mut self, key: &ObjectKey, wait: &Wait) {
         let Some(tracked) = self.objects.get_mut(key) else { return };
         let Some(work) = &tracked.desired else { return };

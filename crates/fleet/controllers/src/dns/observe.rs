@@ -277,7 +277,7 @@ impl<'a> Reading<'a> {
     }
 
     fn is_closed(&self, site: &Site) -> bool {
-        gate::decide(&self.hub.standing(site.name()), Change::Version).is_err()
+        gate::decide(&self.hub.standing(site.name()).about_all(), Change::Version).is_err()
     }
 
     fn further_instances(&mut self, site: &Site, object: &ObjectKey) -> Vec<ObjectKey> {

@@ -27,7 +27,7 @@ pub(super) const CHECK: Duration = Duration::from_secs(5);
 const MOST_NAMED: usize = 5;
 
 /// Finds the clusters that have a newer revision of a workload than others, and no healthy copy of it.
-/// During a move, a cluster that is ahead of a restored hub counts too, since it would start nothing.
+/// During a move, a cluster that holds the workload after a recovery counts too, since it would start nothing.
 pub(super) fn observe(hub: &Context, key: &ObjectKey, seen: &Observed) -> BTreeSet<String> {
     let find = || {
         let binding = seen.binding.as_ref().filter(|it| it.spec.replicas.is_some())?;
@@ -47,7 +47,9 @@ pub(super) fn observe(hub: &Context, key: &ObjectKey, seen: &Observed) -> BTreeS
     };
     let mut found: BTreeSet<String> = find().unwrap_or_default();
     if seen.binding.as_ref().is_some_and(|it| !it.spec.graceful_eviction_tasks.is_empty()) {
-        let ahead = seen.clusters.iter().filter(|it| Ahead::stored(hub, &it.name).is_some());
+        let holds =
+            |cluster: &&Cluster| Ahead::stored(hub, &cluster.name).is_some_and(|it| it.holds(key));
+        let ahead = seen.clusters.iter().filter(holds);
         found.extend(ahead.map(|it| it.name.clone()));
     }
     found

@@ -113,7 +113,7 @@ impl ServicesController {
         let member = |cluster: &Cluster| {
             let set = cluster_set(cluster)?.to_owned();
             let name = &cluster.name;
-            let standing = self.hub.standing(name);
+            let standing = self.hub.standing(name).about([&seen.key]);
             let (mut reporting, report) = self.report(cluster);
             if reporting == Reporting::Current && report.may_omit(&seen.key) {
                 reporting = Reporting::Failing;

@@ -8,6 +8,7 @@
 //! The first obstacle answers, in this order: recovery, acceptance, a restored writer, a restore of data,
 //! a tenant's limit, the cluster's times, its stage, and data.
 
+mod hold;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -18,16 +19,22 @@ use jiff::Timestamp;
 use kogge_api::{Message, fleet::ChangeState};
 use kogge_model::ObjectKey;
 
-pub use self::wait::{Wait, approval, rollout_command};
+pub use self::{
+    hold::{Held, Hold},
+    wait::{Wait, approval, rollout_command},
+};
 
 /// The facts that keep changes off one cluster. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     pub cluster: String,
     pub is_recovering: bool,
-    /// The hub has adopted the cluster, or the cluster is ahead of a restored hub. The message has the
-    /// command that accepts it.
+    /// The hub has adopted the cluster, or the whole cluster is ahead of a restored hub. The message has
+    /// the command that accepts it.
     pub unaccepted: Option<Message>,
+    /// The parts of the cluster that are ahead. They count for a request's namespaces, and for the objects
+    /// that [`Standing::about`] names.
+    pub ahead: Vec<Hold>,
     /// The namespaces whose data is being restored.
     pub paused: BTreeSet<String>,
     /// The effect of the cluster's freezes and windows now.
@@ -139,8 +146,9 @@ pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, 
     if standing.is_recovering {
         return Err(Wait::Recovery);
     }
-    if let Some(message) = standing.unaccepted.clone() {
-        return Err(Wait::NotAccepted(message));
+    let ahead = standing.ahead.iter().find(|it| !it.held.namespaces.is_disjoint(&namespaces));
+    if let Some(message) = standing.unaccepted.as_ref().or(ahead.map(|it| &it.message)) {
+        return Err(Wait::NotAccepted(message.clone()));
     }
     if let Some(writer) = request.restored_writer {
         return Err(Wait::RestoredWriter(Box::new(writer)));

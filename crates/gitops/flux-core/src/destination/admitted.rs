@@ -109,7 +109,7 @@ impl Destination {
         let owner = self.hub.cache.value(&self.owner).unwrap_or_default();
         let breaches =
             tenants.breaches(&tenants.limits_of(&owner), &owner, &self.hub.fleet.clusters());
-        let standing = open::standing(&self.hub, &self.place);
+        let standing = open::standing(&self.hub, &self.place, &self.owner);
         let namespaces = namespaces_of(&self.hub, &owner, &standing);
         let request = Request { outside: breaches.into_iter().next(), namespaces, ..change.into() };
         gate::decide(&standing, request).map(drop)

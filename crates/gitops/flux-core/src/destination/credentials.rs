@@ -175,7 +175,7 @@ async fn outage(hub: &Context, metadata: &ObjectMeta) -> Option<Unavailable> {
     };
     let identity = hub.tenants.identity_in(&metadata.namespace, None);
     hub.clients
-        .open(hub, writer, &identity, &super::open::standing(hub, &writer.place()))
+        .open(hub, writer, &identity, &super::open::standing(hub, &writer.place(), &writer.key()))
         .await
         .err()
 }

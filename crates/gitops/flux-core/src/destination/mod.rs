@@ -94,7 +94,7 @@ impl Destination {
     async fn open_with(hub: &Shared, writer: Writer<'_>, only_reads: bool) -> Self {
         let place = writer.place();
         let identity = hub.tenants.identity_in(&writer.metadata.namespace, writer.account);
-        let standing = open::standing(hub, &place);
+        let standing = open::standing(hub, &place, &writer.key());
         let owner = hub.cache.unmanaged(&writer.key()).unwrap_or_default();
         let opened = match &place {
             Place::Hub => {

@@ -6,7 +6,7 @@ use kogge_api::{Message, condition, reason};
 use kogge_engine::cache::Object;
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, well_known::INACTIVE};
-use kogge_owners::{owner::Owner, tenancy::Identity};
+use kogge_owners::{lineage, owner::Owner, tenancy::Identity};
 use kogge_sync::gate::{self, Change, Standing};
 use serde_json::Value;
 
@@ -42,11 +42,22 @@ impl Unavailable {
     }
 }
 
-pub(super) fn standing(hub: &Context, place: &Place) -> Standing {
+pub(super) fn standing(hub: &Context, place: &Place, owner: &ObjectKey) -> Standing {
     match place {
         // The agents decide about the templates.
         Place::Hub => Standing::default(),
-        Place::Cluster(name) => hub.fleet.standing(name),
+        Place::Cluster(name) => {
+            let standing = hub.fleet.standing(name);
+            if standing.ahead.is_empty() {
+                return standing;
+            }
+            // An instance whose writer is gone may belong to any held parent.
+            match lineage::made_by_policy(&hub.cache, owner).and_then(|it| lineage::parent_of(&it))
+            {
+                Some(parent) => standing.about([&parent]),
+                None => standing.about_all(),
+            }
+        }
         Place::KubeConfig { .. } => {
             Standing { is_recovering: hub.recovery.is_active(), ..Standing::default() }
         }

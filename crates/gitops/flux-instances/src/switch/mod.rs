@@ -185,7 +185,8 @@ impl Parents {
         // A stage would apply a deleted template again.
         if let Some(key) = objects(switch).find(|it| hub.fleet.is_in_stages(it)) {
             let closed = switch.clusters.iter().find_map(|cluster| {
-                let wait = gate::decide(&hub.fleet.standing(cluster), Change::Version).err()?;
+                let wait = gate::decide(&hub.fleet.standing(cluster).about_all(), Change::Version)
+                    .err()?;
                 Some(format!("on {cluster}: {}", wait.message().text))
             });
             return Ok(closed.or_else(|| Some(format!("a rollout still has {key}"))));

@@ -118,7 +118,7 @@ impl Parents {
         let objects = &survey.objects;
         let probes = survey.instances.iter().map(|(cluster, [_, instance])| async move {
             let probed = async {
-                let standing = self.hub.fleet.standing(cluster);
+                let standing = self.hub.fleet.standing(cluster).about_all();
                 gate::decide(&standing, Change::Version).map_err(|it| it.message().text)?;
                 probe(&self.destination(instance).await?, owner, objects)
                     .await

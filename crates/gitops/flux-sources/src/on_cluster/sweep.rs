@@ -56,7 +56,9 @@ impl Controller for CopyController {
         if hub.cache.get(cluster).is_none() {
             return Ok(None);
         }
-        let Ok(pass) = gate::decide(&hub.fleet.standing(&cluster.name), Change::Removal) else {
+        let Ok(pass) =
+            gate::decide(&hub.fleet.standing(&cluster.name).about_all(), Change::Removal)
+        else {
             return Ok(Some(NEXT_SWEEP));
         };
         if hub.fleet.outage(&cluster.name).await.is_some() {

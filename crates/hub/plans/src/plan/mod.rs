@@ -166,6 +166,7 @@ async fn run(
         // These changes are the approval itself, and the taints that follow from it.
         plan.hub.retain(|it| it.action != Action::Change);
         if steps_rollout {
+            recovery::add_lost_releases(live, &rollouts, &mut plan);
             preview
                 .differences
                 .splice(..0, stages::describe(&reader, &live_git, &waiting, &mut plan));

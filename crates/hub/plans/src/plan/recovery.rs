@@ -15,11 +15,18 @@ use kogge_stages::{
     fleet::flux_context,
     rollout::{Comparison, RolloutController},
 };
-use kogge_state::{HubState, ahead::Marks, kinds::cluster_key};
+use kogge_state::{
+    HubState,
+    ahead::{Ahead, Marks},
+    kinds::cluster_key,
+};
 use tokio::runtime::Handle;
 
 use super::{PlanError, approval, charts, live, reader::Reader, remarks};
 use crate::sandbox::{Sandbox, place::Placer, render};
+
+/// The parent of each object of an instance, by its cluster and its key.
+type Parents = BTreeMap<(String, ObjectKey), ObjectKey>;
 
 /// Ends the recovery in the copy, and compares its works and instances with the clusters.
 pub(super) async fn describe(
@@ -50,14 +57,31 @@ pub(super) async fn describe(
         .into_iter()
         .map(|(name, live)| (name.clone(), comparison(&name, live, plan, &instances)));
     let marks = marks(copy, &compared.collect());
+    let of_instances = instances.differences.iter();
+    let parents: Parents = of_instances
+        .map(|it| ((it.origin.cluster.clone(), it.key.clone()), it.origin.root.clone()))
+        .collect();
     charts::describe(reader, instances, plan);
-    suspend(&marks, plan);
+    suspend(&marks, &parents, plan);
     Ok(marks)
 }
 
 pub(super) fn marks(state: &HubState, compared: &BTreeMap<String, Comparison>) -> Marks {
     let HubState { hub, policies, reports } = state.clone();
     RolloutController::new(hub, policies, reports).clusters_ahead(compared)
+}
+
+/// Warns that the preview of a rollout's step cannot know the objects of a release that the hub has lost.
+pub(super) fn add_lost_releases(live: &HubState, rollouts: &[ObjectKey], plan: &mut Plan) {
+    let message = "it may run a release that the hub has lost, and this list compares with the backup; \
+        so it may have some of these changes already, and also loses the objects that only the lost \
+        release has, unless they hold data";
+    for cluster in live.policies.clusters().iter() {
+        let mark = Ahead::stored(&live.hub, &cluster.name).unwrap_or_default();
+        if rollouts.iter().any(|it| mark.waits_for(it)) {
+            plan.warnings.push(Remark::new(&cluster_key(&cluster.name), message));
+        }
+    }
 }
 
 /// `plan` has only the changes of templates. Another number of replicas is no sign of a newer release,
@@ -92,11 +116,17 @@ fn comparison(
 }
 
 /// The changes stay in the list, since a user who removes the mark gets them.
-fn suspend(marks: &Marks, plan: &mut Plan) {
+fn suspend(marks: &Marks, parents: &Parents, plan: &mut Plan) {
     for group in mem::take(&mut plan.clusters) {
         for name in &group.names {
-            let suspended = marks.contains_key(name);
-            let changes = group.changes.iter().map(|it| Change { suspended, ..it.clone() });
+            let is_held = |object: &ObjectKey| {
+                let parent = parents.get(&(name.clone(), object.clone()));
+                marks.get(name).is_some_and(|it| it.holds(parent.unwrap_or(object)))
+            };
+            let changes = group
+                .changes
+                .iter()
+                .map(|it| Change { suspended: is_held(&it.object), ..it.clone() });
             plan.add_cluster(name, changes.collect());
         }
     }

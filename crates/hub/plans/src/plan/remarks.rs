@@ -169,7 +169,8 @@ pub(super) fn add_waits(reader: &Reader, plan: &mut Plan) {
         let only_deletes = equal.changes.iter().all(|it| it.action == Action::Delete);
         let change = if only_deletes { gate::Change::Removal } else { gate::Change::Version };
         for name in equal.names.iter().filter(|_| !equal.changes.is_empty()) {
-            let wait = gate::decide(&reader.copy.hub.standing(name), change).err();
+            let objects = equal.changes.iter().map(|it| &it.object);
+            let wait = gate::decide(&reader.copy.hub.standing(name).about(objects), change).err();
             waits.extend(wait.map(|it| Remark::new(name, it.message().text)));
         }
     }

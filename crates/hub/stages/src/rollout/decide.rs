@@ -54,7 +54,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         if !seen.ahead.is_empty() && !matches!(phase, Phase::Progressing | Phase::Complete) {
             let names = list(seen.ahead.keys(), MAX_LISTED_CLUSTERS);
             message =
-                format!("{message}; since the recovery, no change of any kind reaches {names}");
+                format!("{message}; since the recovery, no change of its objects reaches {names}");
         }
         let reason = format!("{phase:?}");
         let condition = |kind, holds: bool| Condition::new(kind, holds, &reason, &message);

@@ -7,6 +7,7 @@ use kogge_flux::stages::{self, Health};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, instances};
 use kogge_state::{
+    ahead::Ahead,
     policies::is_parent_kind,
     rollouts::{Rollout, revision::Revision},
 };
@@ -174,7 +175,9 @@ impl RolloutController {
         if !cluster.ready {
             return Gate::new(Rating::Silent, &format!("cluster {name} is not ready"));
         }
-        if let Some(why) = self.hub.pause_of(name, |it| it == key.namespace) {
+        let hold = || Ahead::stored(&self.hub, name).filter(|it| it.holds(key));
+        let hold = || hold().map(|it| it.message(name).text);
+        if let Some(why) = self.hub.pause_of(name, |it| it == key.namespace).or_else(hold) {
             return Gate::new(Rating::Silent, &why);
         }
         if copy.revision != revision {

@@ -9,6 +9,7 @@
 
 mod amend;
 mod arrival;
+mod caught_up;
 mod checks;
 mod commits;
 mod decide;

@@ -1,21 +1,20 @@
-//! Finds the clusters that are [ahead](kogge_state::ahead) of a restored hub, and releases them.
+//! Finds the clusters that are [ahead](kogge_state::ahead) of a restored hub.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::flux::{Instance, InstanceStage};
-use kogge_client::Error;
-use kogge_engine::runner::Requeue;
-use kogge_flux::{Fleet as _, stages};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, budget::json_bytes};
 use kogge_placement::Cluster;
 use kogge_state::{
-    ahead::{self, Ahead, Marks, OutdatedRevision},
+    ahead::{Ahead, Marks, OutdatedRevision},
     policies::is_parent_kind,
-    rollouts::{Rollout, revision::Revision, windows_key},
+    rollouts::{Rollout, revision::Revision},
 };
+use kogge_sync::gate::Held;
 
-use super::{CHECK_INTERVAL, RolloutController};
-use crate::fleet::FluxFleet;
+use super::RolloutController;
+
+/// A mark that names more holds the whole cluster, since all annotations must fit into 256 KiB.
+const LARGEST_MARK: usize = 128 << 10;
 
 /// The comparison of one cluster with the objects that a restored hub would give it. The keys are
 /// those of templates, and of the parents of instances.
@@ -32,8 +31,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Whether the cluster may run a revision of this rollout that the hub has lost.
-    fn concerns(&self, rollout: &Rollout, present: &Revision) -> bool {
+    /// The objects that show that the cluster may run a revision of this rollout that the hub has lost.
+    fn signs(&self, rollout: &Rollout, present: &Revision) -> Vec<&ObjectKey> {
         let is_stored =
             |key: &ObjectKey| rollout.revisions.values().any(|it| it.objects.contains_key(key));
         // The next revision would count it as an object that no stage has yet, and remove it there.
@@ -41,9 +40,9 @@ impl Comparison {
             !rollout.is_for_windows() && present.objects.contains_key(key) && !is_stored(key)
         };
         let is_retired = |key: &ObjectKey| is_stored(key) && !present.objects.contains_key(key);
-        self.differing.union(&self.doubtful).any(is_stored)
-            || self.live.iter().any(is_added)
-            || self.missing.iter().any(is_retired)
+        let changed = self.differing.union(&self.doubtful).filter(|it| is_stored(it));
+        let added = self.live.iter().filter(|it| is_added(it));
+        changed.chain(added).chain(self.missing.iter().filter(|it| is_retired(it))).collect()
     }
 }
 
@@ -58,25 +57,69 @@ impl RolloutController {
             let is_current = newest.is_some_and(|it| present.changes_since(it).is_empty());
             let number = rollout.status.revision - u32::from(is_current);
             for cluster in clusters.iter() {
-                let may_be_ahead =
-                    compared.get(&cluster.name).is_none_or(|it| it.concerns(&rollout, &present));
-                if !may_be_ahead || !self.is_behind(&rollout, &present, cluster) {
+                let mut signs = match compared.get(&cluster.name) {
+                    Some(comparison) => comparison.signs(&rollout, &present),
+                    None => rollout.objects().chain(present.objects.keys()).collect(),
+                };
+                if signs.is_empty() || !self.is_behind(&rollout, &present, cluster) {
                     continue;
                 }
+                signs.extend(changed_objects(&rollout, &present, cluster));
                 let mark = marks.entry(cluster.name.clone()).or_default();
                 if rollout.is_for_windows() {
-                    mark.until_open = true;
+                    self.hold_until_open(mark, signs);
                 } else {
-                    mark.revisions.push(OutdatedRevision { rollout: rollout.key.clone(), number });
+                    let mut held = Held::default();
+                    self.add_to(&mut held, signs);
+                    let rollout = rollout.key.clone();
+                    let held = Some(held);
+                    mark.revisions.push(OutdatedRevision {
+                        rollout,
+                        number,
+                        held,
+                        blocked_by: None,
+                    });
                 }
             }
         }
         for (name, comparison) in compared {
             if !comparison.differing.is_empty() && self.is_closed(name) {
-                marks.entry(name.clone()).or_default().until_open = true;
+                self.hold_until_open(marks.entry(name.clone()).or_default(), &comparison.differing);
             }
         }
+        for (name, mark) in &mut marks {
+            self.widen_if_needed(name, mark);
+        }
         marks
+    }
+
+    fn hold_until_open<'a>(&self, mark: &mut Ahead, keys: impl IntoIterator<Item = &'a ObjectKey>) {
+        mark.until_open = true;
+        self.add_to(mark.held_until_open.get_or_insert_default(), keys);
+    }
+
+    /// A template holds its whole namespace, since the cluster may have objects there that the hub lacks.
+    fn add_to<'a>(&self, held: &mut Held, keys: impl IntoIterator<Item = &'a ObjectKey>) {
+        for key in keys {
+            if is_parent_kind(&key.group, &key.kind) && self.hub.cache.binding(key).is_none() {
+                held.parents.insert(key.clone());
+            } else {
+                let namespace = if key.is_namespace() { &key.name } else { &key.namespace };
+                held.namespaces.insert(namespace.clone());
+            }
+        }
+    }
+
+    /// Holds the whole cluster if its agent may be one that would apply the works of a held namespace.
+    fn widen_if_needed(&self, cluster: &str, mark: &mut Ahead) {
+        let has_namespaces = mark.held().is_some_and(|it| !it.namespaces.is_empty());
+        let can_hold = self.reports.cluster(cluster).is_some_and(|it| it.holds_namespaces);
+        if has_namespaces && !can_hold || json_bytes(mark) > LARGEST_MARK {
+            mark.held_until_open = None;
+            for outdated in &mut mark.revisions {
+                outdated.held = None;
+            }
+        }
     }
 
     /// Whether the hub's present objects have a change that the cluster's revision lacks.
@@ -89,55 +132,22 @@ impl RolloutController {
         own.is_some_and(|it| present.changes_since(it).into_iter().any(|(key, _)| may_reach(key)))
     }
 
-    fn is_closed(&self, cluster: &str) -> bool {
+    pub(super) fn is_closed(&self, cluster: &str) -> bool {
         self.hub.standing(cluster).times.is_some_and(|it| it.is_closed)
     }
+}
 
-    /// Removes the mark of a cluster once the hub would no longer roll it back.
-    pub(super) async fn reconcile_ahead(&self, name: &str) -> Result<Requeue, Error> {
-        let mark = Ahead::stored(&self.hub, name).filter(|it| !it.is_empty());
-        let Some((mark, cluster)) = mark.zip(self.policies.cluster(name)) else { return Ok(None) };
-        let rollouts = &self.hub.rollouts;
-        let is_assigned = |outdated: &OutdatedRevision| {
-            let assigned = rollouts.get(&outdated.rollout).and_then(|it| it.revision_on(&cluster));
-            assigned.is_some_and(|it| it <= outdated.number)
-        };
-        let is_open =
-            !self.is_closed(name) && rollouts.get(&windows_key()).is_none_or(|it| it.passes(name));
-        let waits = mark.revisions.iter().any(is_assigned) || mark.until_open && !is_open;
-        if waits || !self.has_current_works(&cluster) || !self.has_current_instances(&cluster) {
-            return Ok(Some(CHECK_INTERVAL));
-        }
-        ahead::write(&self.hub, name, None).await.map(|()| None)
-    }
-
-    /// Whether the cluster's works are rendered from the revisions that it has now.
-    fn has_current_works(&self, cluster: &Cluster) -> bool {
-        let name = &cluster.name;
-        let templates = self.hub.cache.templates_on(name);
-        templates.iter().filter_map(|it| self.hub.works.staging(it)).all(|staging| {
-            let assigned =
-                self.hub.rollouts.get(&staging.rollout).and_then(|it| it.revision_on(cluster));
-            staging.copies.get(name).is_none_or(|it| Some(it.revision) == assigned)
-        })
-    }
-
-    fn has_current_instances(&self, cluster: &Cluster) -> bool {
-        let cache = &self.hub.cache;
-        let fleet = FluxFleet::of(&self.state());
-        let is_outdated = |key: &ObjectKey| {
-            let name = Instance::name_on_hub(&key.name, &cluster.name);
-            let instance = cache.value(&ObjectKey { name, ..key.clone() })?;
-            let parent = cache.value(key).filter(stages::may_run)?;
-            let written =
-                InstanceStage::of(&instance).filter(|_| !object::is_deleting(&instance))?;
-            let assigned = fleet.staged(&parent, cluster);
-            Some(
-                assigned
-                    .is_none_or(|it| it.parent.is_some() && it.stage.revision != written.revision),
-            )
-        };
-        let parents = cache.keys(|(group, kind)| is_parent_kind(group, kind));
-        parents.iter().all(|it| is_outdated(it) != Some(true))
-    }
+/// The objects that have changed since the revision that the restored rollout gives the cluster.
+fn changed_objects<'a>(
+    rollout: &'a Rollout,
+    present: &'a Revision,
+    cluster: &Cluster,
+) -> Vec<&'a ObjectKey> {
+    let Some(own) = rollout.revision_on(cluster).and_then(|it| rollout.revision(it)) else {
+        return Vec::new();
+    };
+    let changed = present.changes_since(own).into_iter().map(|(key, _)| key);
+    changed
+        .filter(|it| present.objects.contains_key(*it) || own.objects.contains_key(*it))
+        .collect()
 }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{FROZEN, READY},
-    fleet::{AgentTimes, ChangeState},
+    fleet::ChangeState,
     kind::CLUSTER_ROLLOUT,
     rollout::{FOR_WINDOWS, Phase, RolloutStatus, StageStatus},
     set_condition,
@@ -20,7 +20,7 @@ use kogge_model::{ObjectKey, text::list};
 use kogge_placement::Cluster;
 use kogge_state::{
     adopt,
-    ahead::Ahead,
+    ahead::{self, Ahead},
     kinds::stored_cluster,
     policies::is_parent_kind,
     rollouts::{Rollout, revision::Revision, windows_key},
@@ -58,6 +58,8 @@ impl RolloutController {
                 let mut standing = self.hub.standing(name);
                 if Ahead::stored(&self.hub, name).is_some_and(|it| it.waits_for(&rollout.key)) {
                     standing.unaccepted = adopt::pending(&self.hub, name);
+                } else {
+                    standing = standing.about(revisions().flat_map(|it| it.objects.keys()));
                 }
                 if let Err(wait) = gate::decide(&standing, request)
                     && (self.hub.cache.templates_on(name).iter().any(is_own) || has_parents())
@@ -77,7 +79,7 @@ impl RolloutController {
         for Cluster { name, .. } in clusters.iter() {
             let Some(stored) = stored_cluster(&self.hub.cache, name) else { continue };
             let changes = &stored.spec.changes;
-            self.hub.works.set_times(name, AgentTimes::of(changes, &stored.metadata));
+            self.hub.works.set_times(name, ahead::agent_times(&stored));
             if !changes.is_empty() {
                 states.insert(name, changes.state(&stored.metadata, now));
             }

@@ -3,6 +3,7 @@
 
 mod checks;
 mod commands;
+mod neighbours;
 mod obstacles;
 mod pause;
 mod recovery;

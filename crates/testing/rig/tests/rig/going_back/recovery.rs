@@ -9,20 +9,20 @@ use serde_json::json;
 use super::{CANARY, Way, both_ways, commands::has_programs, reports, start, tags, web};
 use crate::{maintenance::DRAIN, shop::Shop};
 
-const APPROVE: &str = "rollout approve all --cluster-wide";
+pub(super) const APPROVE: &str = "rollout approve all --cluster-wide";
 
-fn start_in_two_stages(way: Way) -> Shop {
+pub(super) fn start_in_two_stages(way: Way) -> Shop {
     start(way, &format!("stages: [{{{CANARY}}}, {{name: prod, approval: true, timeout: 1m}}]"))
 }
 
-fn end_recovery(shop: &Shop) {
+pub(super) fn end_recovery(shop: &Shop) {
     shop.rig.pass_seconds(20);
     shop.hub.kogge("identity recovered").ok();
     shop.rig.pass_seconds(60);
 }
 
 /// Each change of `web` counts, so a short rollback shows here.
-fn generations(shop: &Shop) -> [String; 2] {
+pub(super) fn generations(shop: &Shop) -> [String; 2] {
     shop.rig.members().map(|it| it.get("deploy web -o jsonpath={.metadata.generation}"))
 }
 
@@ -48,7 +48,7 @@ fn stage_keeps_its_lost_release_until_the_newest_one_is_approved() {
 
         assert_eq!(tags(&shop), ["3", "2"]);
         shop.rig.cluster("member2").get("configmap for-2");
-        reports(&shop, "no change of any kind reaches member2");
+        reports(&shop, "no change of its objects reaches member2");
         shop.hub.shows("get cluster member2", "AheadOfHub");
         let why = shop.hub.kogge("why deploy/web").out;
         assert!(!why.contains("an older version"), "{why}");
@@ -127,11 +127,8 @@ fn stage_that_runs_its_restored_revision_is_not_held() {
     });
 }
 
-#[test]
-fn cluster_that_waits_for_two_rollouts_stops_neither() {
-    if !has_programs() {
-        return;
-    }
+/// The canary has lost a release of the rollout `own`, and the hub has a new one of `all`.
+fn lose_the_release_of_another_team() -> Shop {
     let mut shop = start_in_two_stages(Way::Templates);
     shop.hub.kubectl("create namespace team").ok();
     shop.hub.apply(config_map("team", "settings", 1));
@@ -148,8 +145,34 @@ fn cluster_that_waits_for_two_rollouts_stops_neither() {
     shop.rig.pass_seconds(10);
     shop.rig.recover(backup);
     shop.hub.apply(config_map("team", "settings", 2));
+    shop
+}
+
+#[test]
+fn hold_of_one_rollout_does_not_stop_another_one() {
+    if !has_programs() {
+        return;
+    }
+    let shop = lose_the_release_of_another_team();
     end_recovery(&shop);
-    shop.rig.pass_seconds(120);
+    reports(&shop, "stage prod waits for an approval");
+    shop.hub.shows("get cluster member1 -o json", "for namespace team until");
+    assert_eq!(generations(&shop), ["2", "1"]);
+}
+
+#[test]
+fn cluster_that_waits_for_two_rollouts_stops_neither() {
+    if !has_programs() {
+        return;
+    }
+    let mut shop = lose_the_release_of_another_team();
+    // Without its agent, the hub holds the whole cluster.
+    shop.rig.kill_agent("member1");
+    shop.rig.restart_hub();
+    shop.rig.pass_seconds(20);
+    shop.hub.kogge("recovery end --force").ok();
+    shop.rig.start_agent("member1");
+    shop.rig.pass_seconds(180);
 
     reports(&shop, "stage canary waits, since member1 may run a newer release");
     shop.hub.kogge("rollout approve own -n team").ok();

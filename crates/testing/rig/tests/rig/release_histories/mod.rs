@@ -14,7 +14,10 @@ use kogge_api::rollout::{
     Phase,
     RolloutRequest::{self, Approve, Promote, Retry, Undo},
 };
-use kogge_rig::{Dice, instances::freeze};
+use kogge_rig::{
+    Dice,
+    instances::{freeze, namespace},
+};
 use kogge_store::Entry;
 use kogge_testkit::kubectl::helm_or_skip;
 
@@ -23,6 +26,7 @@ use self::{
     effects::{Effects, Objects},
 };
 use crate::{
+    going_back::web,
     mixed_histories::seeds,
     tally::{Floor, Tally},
 };
@@ -32,6 +36,7 @@ const FROZEN: &str = "an approval changes nothing on a frozen cluster";
 const SHOWN: &str = "each change on a cluster was in the preview";
 const HAPPENS: &str = "each change in a preview happens";
 const NO_REVISION: &str = "a commit that renders the same objects is no revision";
+const NEIGHBOUR: &str = "another team deploys and scales while production is ahead of the hub";
 const FLOORS: [Floor; 5] = [(WAITS, 40), (FROZEN, 0), (SHOWN, 60), (HAPPENS, 50), (NO_REVISION, 0)];
 
 const STEPS: usize = 12;
@@ -125,12 +130,37 @@ impl History {
             Step::Commit(_) if earlier.phase == Phase::Undone => &[],
             // A plan shows the state after all stages.
             Step::Commit(_) => &[0],
+            // The preview warns that it cannot know the objects of production.
+            _ if preview.contains("member2: it may run a release that the hub has lost") => &[0],
             _ => &[0, 1],
         };
         for &at in compared {
             self.compare(&effects::previewed(&preview, at), &happened[at], &preview);
         }
+        self.check_neighbour();
         self.tally.end_step();
+    }
+
+    /// The team removes its workload again, so that no preview has it.
+    fn check_neighbour(&mut self) {
+        let host = &self.application.host;
+        let hub = host.hub();
+        if !hub
+            .get("cluster member2 -o jsonpath={.status.conditions[*].type}")
+            .contains("AheadOfHub")
+        {
+            return;
+        }
+        hub.apply(namespace("bank") + &web("1").replace("default", "bank"));
+        host.pass(5);
+        hub.scale("deployment web -n bank", 3);
+        host.pass(10);
+        let read = || host.cluster(1).get("deploy -n bank -o jsonpath={.items[*].spec.replicas}");
+        let scaled = read();
+        hub.delete("namespace bank");
+        host.pass(15);
+        let seen = [scaled, read()];
+        self.tally.expect(NEIGHBOUR, seen == ["3", ""], || format!("its replicas were {seen:?}"));
     }
 
     fn approve_in_freeze(&mut self, production: &Objects) -> String {
@@ -252,6 +282,26 @@ fn revert_of_a_lost_helm_release_is_in_its_plan() {
     if helm_or_skip().is_some() {
         lose_and_revert(Way::Chart);
     }
+}
+
+fn lose_an_approval(way: Way) {
+    let mut history = start(way);
+    let release = Step::Commit(Edit::Release);
+    for step in [release, Step::Ask(Approve), Step::Restore, release, Step::Ask(Approve)] {
+        history.take(step, Some(2));
+    }
+    assert_eq!(history.tally.broken, BTreeMap::new());
+    history.tally.check_floors(&[(NEIGHBOUR, 40)]);
+}
+
+#[test]
+fn lost_approval_of_templates_holds_no_other_team() {
+    lose_an_approval(Way::Templates);
+}
+
+#[test]
+fn lost_approval_of_instances_holds_no_other_team() {
+    lose_an_approval(Way::Instances);
 }
 
 /// The checks do not know that production needs no approval, and that a freeze delays the canary.

@@ -322,7 +322,10 @@ impl Controller for FederationController {
                 _ => None,
             };
             match (member, self.apply(key, &seen, effect).await) {
-                (Some(member), Err(Error { fault: Fault::Invalid(why), .. })) => {
+                (
+                    Some(member),
+                    Err(Error { fault: Fault::Invalid(why) | Fault::Forbidden(why), .. }),
+                ) => {
                     refused.insert(member, why);
                 }
                 (_, done) => done?,

@@ -81,6 +81,19 @@ fn rule_for_replicas_holds_for_a_scheduled_scaling() {
 }
 
 #[test]
+fn federation_reports_a_cluster_that_a_rule_refuses() {
+    let rig = Rig::without_clusters();
+    let hub = rig.hub();
+    hub.apply(rule("clusters", "false").replace("message:", "reason: Forbidden, message:"));
+    hub.apply(
+        "{apiVersion: federation.k8s.io/v1beta1, kind: Federation, metadata: {name: all}, \
+         members: [{name: eu, url: 'https://eu.invalid'}]}",
+    );
+    hub.shows("get federation all -o jsonpath={.status}", "against the rule");
+    hub.lacks("cluster eu");
+}
+
+#[test]
 fn tenant_cannot_write_the_hubs_annotations_but_keeps_a_stored_one() {
     let Some(rig) = Rig::up_or_skip(1) else { return };
     let hub = rig.hub();

@@ -73,9 +73,6 @@ pub const CLUSTER_ADMINS: &str = "kogge:cluster-admins";
 pub const BACKUP_USER: &str = "kogge:backup";
 /// The user that the hub impersonates to write to a cluster.
 pub const RESTORE_USER: &str = "kogge:restore";
-/// The names of the ClusterRoles and the ClusterRoleBindings of these two users.
-pub const BACKUP_ROLE: &str = "kogge-backup";
-pub const RESTORE_ROLE: &str = "kogge-restore";
 
 // Groups of the API.
 pub const RBAC_GROUP: &str = "rbac.authorization.k8s.io";

@@ -3,11 +3,12 @@
 //!
 //! Field ownership stays. It identifies kogge's objects if the cluster joins again.
 
+use kogge_api::velero::{BACKUP_ROLE, RESTORE_ROLE};
 use kogge_autoscale::ownership::give_back;
 use kogge_client::{Apply, Client, DeleteOptions, Error};
 use kogge_model::{
     Resource, object,
-    well_known::{BACKUP_ROLE, IMPORTED_LABEL, MANAGED_LABEL, RBAC_GROUP, RESTORE_ROLE},
+    well_known::{IMPORTED_LABEL, MANAGED_LABEL, RBAC_GROUP},
 };
 use kogge_sync::fields::paths;
 use serde_json::{Value, json};

@@ -35,6 +35,10 @@ pub const VELERO_NAME: &str = "kogge.dev/velero-name";
 /// The annotation of such a Backup with the cron expression of its Schedule.
 pub const CRON: &str = "kogge.dev/schedule";
 
+/// The names of the ClusterRoles and the ClusterRoleBindings with which the hub backs up and restores a cluster.
+pub const BACKUP_ROLE: &str = "kogge-backup";
+pub const RESTORE_ROLE: &str = "kogge-restore";
+
 /// The subresource of Backups and Restores that serves their files.
 pub const FILES: &str = "files";
 

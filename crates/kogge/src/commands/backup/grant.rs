@@ -4,14 +4,19 @@ use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use kogge_api::{
-    kind::CLUSTER_POLICY, placing, policy::PropagationPolicy, read, work::ResourceBinding,
+    kind::CLUSTER_POLICY,
+    placing,
+    policy::PropagationPolicy,
+    read,
+    velero::{BACKUP_ROLE, RESTORE_ROLE},
+    work::ResourceBinding,
 };
 use kogge_backup::Source;
 use kogge_client::{Apply, Client};
 use kogge_model::{
     ObjectKey, command, object,
     terminal::printable,
-    well_known::{BACKUP_ROLE, BACKUP_USER, RBAC_GROUP, RESTORE_ROLE, RESTORE_USER},
+    well_known::{BACKUP_USER, RBAC_GROUP, RESTORE_USER},
     yaml,
 };
 use serde_json::{Value, json};

@@ -106,6 +106,9 @@ pub async fn refuse_hubs_key(
     storage: &Value,
     files: &[(&str, &str)],
 ) -> anyhow::Result<()> {
+    if files.is_empty() {
+        return Ok(());
+    }
     let holders = holders(files);
     for location in hub.list(Kind::Location, "").await?.iter().filter(|it| is_for_objects(it)) {
         let own = keys_of(&hub.client, location).await?;

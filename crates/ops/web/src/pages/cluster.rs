@@ -48,9 +48,9 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     // The advice of a condition is for users who may follow it.
     let may_act = Action::Drain.is_allowed(visit, &key).await?;
     let may_end_recovery = visit.rights("").await?.allow_path("post", RECOVERY_PATH);
-    let message = |it: &Condition| {
-        let may_follow = if it.kind == HUB_RECOVERING { may_end_recovery } else { may_act };
-        if may_follow { it.message.clone() } else { it.cause().to_owned() }
+    let message = |condition: &Condition| {
+        let may_follow = if condition.kind == HUB_RECOVERING { may_end_recovery } else { may_act };
+        if may_follow { condition.message.clone() } else { condition.cause().to_owned() }
     };
     let problems = typed.status.conditions.iter().filter(|it| is_problem(it));
     let problems: Vec<String> =

@@ -38,9 +38,9 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         workloads.iter().map(|it| it.key().namespace.clone()).collect();
     let catalog = Catalog::without_templates(visit).await?;
     workloads.retain(|it| is_match(visit, it, catalog.change_of(it).as_ref()));
-    workloads.sort_by_cached_key(|it| {
-        let change = catalog.change_of(it).map_or(Tone::Good, |it| it.tone);
-        (it.status.tone.max(change).rank(), change.rank())
+    workloads.sort_by_cached_key(|workload| {
+        let change = catalog.change_of(workload).map_or(Tone::Good, |it| it.tone);
+        (workload.status.tone.max(change).rank(), change.rank())
     });
     let rows = Paged::of(&visit.params, "workloads", &workloads, ROWS);
     let cells = rows.items.iter().flat_map(Workload::shares).map(|it| (it.cluster(), it.tone()));

@@ -149,8 +149,8 @@ fn restricted(condition: &Condition) -> Status {
 /// The worst problem. A recovery hides the conditions that follow from it.
 fn problem(conditions: &[Condition]) -> Option<&Condition> {
     const WORST: [&str; 3] = [condition::DEAD, condition::READY, condition::HUB_RECOVERING];
-    let rank = |it: &&Condition| match WORST.iter().position(|kind| *kind == it.kind) {
-        _ if it.kind == condition::DEAD && !it.is_true() => WORST.len(),
+    let rank = |found: &&Condition| match WORST.iter().position(|kind| *kind == found.kind) {
+        _ if found.kind == condition::DEAD && !found.is_true() => WORST.len(),
         rank => rank.unwrap_or(WORST.len()),
     };
     conditions.iter().filter(|it| is_problem(it)).min_by_key(rank)

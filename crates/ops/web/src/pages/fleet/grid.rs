@@ -81,6 +81,8 @@ fn large(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {
                 @for it in [&cluster.region, &cluster.provider, &cluster.version] {
                     span { (it) }
                 }
+            }
+            p.facts {
                 span { (count(cluster.nodes.total, "node")) }
                 span { (count(cluster.pods.used, "pod")) }
             }

@@ -136,9 +136,11 @@ fn strip(
 }
 
 fn first_workloads(catalog: &Catalog, workloads: &[Workload], is_admin: bool) -> Markup {
-    let status = |it: &Workload| {
-        let failed = catalog.change_of(it).filter(|change| change.tone == Tone::Bad);
-        failed.filter(|_| it.status.tone != Tone::Bad).unwrap_or_else(|| it.status.clone())
+    let status = |workload: &Workload| {
+        let failed = catalog.change_of(workload).filter(|change| change.tone == Tone::Bad);
+        failed
+            .filter(|_| workload.status.tone != Tone::Bad)
+            .unwrap_or_else(|| workload.status.clone())
     };
     let mut workloads = Vec::from_iter(workloads);
     workloads.sort_by_cached_key(|it| Reverse(status(it).tone));

@@ -57,7 +57,7 @@ pub async fn state(visit: &Visit, rollout: &Rollout) -> Result<Status> {
 
 pub async fn overview(visit: &Visit, rollout: &Rollout) -> Result<Markup> {
     let catalog = Catalog::read(visit).await?;
-    let is_own = |it: Option<&Arc<Rollout>>| it.is_some_and(|it| it.key == rollout.key);
+    let is_own = |found: Option<&Arc<Rollout>>| found.is_some_and(|it| it.key == rollout.key);
     let mut workloads = catalog.all_workloads();
     workloads.retain(|it| is_own(catalog.rollout_of_workload(it)));
     let mut applications = catalog.all();

@@ -67,7 +67,9 @@ fn of_clusters(clusters: &[&Cluster], catalog: &Catalog, workloads: &[Workload])
     };
     let subject = (clusters.len() == 1).then(|| kind::CLUSTER.key("", &first.name));
     let cause = first.problem.as_ref().map_or("", Condition::cause).to_owned();
-    if is_down {
+    // A cluster that waits for its first agent harms nobody.
+    let is_used = |it: &Workload| it.shares().iter().any(|share| names.contains(share.cluster()));
+    if is_down && (first.is_dead || workloads.iter().any(is_used)) {
         let detail = format!("{}\n{cause}", harm(&names, catalog, workloads));
         Alarm::new(Rank::ClusterDown, subject, title, detail)
     } else {

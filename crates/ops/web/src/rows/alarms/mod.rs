@@ -102,7 +102,8 @@ pub async fn read(
     let mut all = Vec::from_iter(clusters::recovery(visit, &catalog.clusters).await?);
     all.extend(clusters::problems(catalog, workloads));
     all.extend(applications::problems(catalog, applications, workloads, &sources));
-    all.sort_by_key(|it| it.rank);
+    // A shared banner names only its first alarms, and those with stages have a known production.
+    all.sort_by_key(|it| (it.rank, it.stage.is_empty()));
     Ok(all)
 }
 

@@ -40,7 +40,7 @@ impl Catalog {
     /// The rollouts with a failing instance or template.
     pub fn failing_rollouts(&self) -> BTreeSet<&ObjectKey> {
         let is_unhealthy =
-            |it: &&Arc<Owner>| it.state().is_some_and(|it| it.state == State::Unhealthy);
+            |owner: &&Arc<Owner>| owner.state().is_some_and(|it| it.state == State::Unhealthy);
         let instances = self.owners.values().filter(is_unhealthy);
         let templates = self.templates.values().filter(|it| it.status.tone == Tone::Bad);
         let of_templates = templates.filter_map(|it| self.rollout_of_workload(it));
@@ -68,9 +68,9 @@ impl Catalog {
             it.is_waiting || self.parent_of(it).is_some_and(|parent| parent.is_waiting)
         };
         let waits = owners.iter().any(is_waiting) || !self.lagging_clusters(owners).is_empty();
-        let has_new_commit = rollout.is_some_and(|it| {
-            let newest = it.commit(it.status.revision, application.source());
-            newest.is_some_and(|commit| it.is_trying(&commit.id))
+        let has_new_commit = rollout.is_some_and(|rollout| {
+            let newest = rollout.commit(rollout.status.revision, application.source());
+            newest.is_some_and(|commit| rollout.is_trying(&commit.id))
         });
         application.change =
             (waits || has_new_commit && own.is_some()).then(|| change(own, &application.status));
@@ -118,7 +118,7 @@ impl Catalog {
             return Some(rollout.status.revision_on(stage, cluster));
         }
         let mut instances =
-            owners.iter().filter(|it| it.state().is_some_and(|it| it.name == cluster));
+            owners.iter().filter(|owner| owner.state().is_some_and(|it| it.name == cluster));
         let running = Vec::from_iter(rollout.status.running().collect::<BTreeSet<_>>());
         instances.find_map(|it| it.stage_revision).or(match running[..] {
             [only] => Some(only),

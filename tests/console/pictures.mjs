@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { launch, open, shows, workload } from "./support/browser.mjs";
-import { Fleet, newDirectory, run } from "./support/fleet.mjs";
+import { Fleet, newDirectory, run, until } from "./support/fleet.mjs";
 
 const DOCS = fileURLToPath(new URL("../../docs", import.meta.url));
 const PAYMENTS = "/ui/applications/Kustomization.kustomize.toolkit.fluxcd.io/kogge-system/payments";
@@ -52,6 +52,7 @@ async function waitingRelease(page) {
 
   await page.goto("/ui/workloads");
   await shows(page, "tr", /^invoices.*unhealthy/);
+  await until("no workload is still starting", async () => !(await page.locator(".share .busy").count()));
   await save(page, "pictures/console-workloads", "invoices", { withMenu: true });
 }
 

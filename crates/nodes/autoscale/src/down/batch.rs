@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::{Pod, Resources};
+use kogge_model::Resources;
 
 use super::{
     drain::is_new,
@@ -116,11 +116,9 @@ fn effect<'a>(
         let all = batch.iter().map(|(other, effect)| (round.pod(*other), effect));
         all.filter(|(other, _)| other.namespace == pod.namespace)
     };
-    let is_sibling = |other: &Pod| {
-        other.ready && other.namespace == pod.namespace && other.workload() == pod.workload()
-    };
     let others = batch.iter().map(|(other, _)| other).chain(evicted);
-    let siblings = others.filter(|other| **other != number && is_sibling(round.pod(**other)));
+    let siblings =
+        others.filter(|other| **other != number && lone::is_ready_sibling(round.pod(**other), pod));
     let leaving = siblings.collect::<BTreeSet<_>>().len();
     let replicas = round.workloads.of(pod);
     let disk = lone::common_disk(round, at, pod);

@@ -53,6 +53,11 @@ pub(super) fn is_lone<'a>(round: &Round<'a>, at: usize, pod: &'a Pod) -> bool {
         && (round.workloads.of(pod).ready <= 1 || common_disk(round, at, pod).is_some())
 }
 
+/// Whether `other` is a ready pod of the same workload as `pod`.
+pub(super) fn is_ready_sibling(other: &Pod, pod: &Pod) -> bool {
+    other.ready && other.namespace == pod.namespace && other.workload() == pod.workload()
+}
+
 /// Returns a claim for one node that all ready pods of the workload use on the node `at`. No
 /// replacement can start elsewhere until the last of these pods has left.
 pub(super) fn common_disk<'a>(round: &Round<'a>, at: usize, pod: &'a Pod) -> Option<&'a String> {
@@ -61,13 +66,10 @@ pub(super) fn common_disk<'a>(round: &Round<'a>, at: usize, pod: &'a Pod) -> Opt
         claim.starts_with(&pod.name)
             || round.observed.objects.surroundings.is_shared(&pod.namespace, claim)
     };
-    let is_sibling = |other: &Pod| {
-        let is_serving = other.ready && !other.deleting();
-        is_serving && other.namespace == pod.namespace && other.workload() == pod.workload()
-    };
+    let serves = |other: &Pod| is_ready_sibling(other, pod) && !other.deleting();
     pod.claims.iter().filter(|claim| !is_free(claim)).find(|claim| {
         let neighbours = round.machines[at].pods.iter().map(|number| round.pod(*number));
-        let users = neighbours.filter(|other| is_sibling(other) && other.claims.contains(claim));
+        let users = neighbours.filter(|other| serves(other) && other.claims.contains(claim));
         users.count() >= round.workloads.of(pod).ready
     })
 }

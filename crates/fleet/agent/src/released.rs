@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use kogge_api::condition::PROGRESSING;
 use kogge_client::watch::WatchEvent;
-use kogge_model::{ObjectKey, Pod, object};
+use kogge_model::{ObjectKey, Pod, json::count, object};
 use serde_json::{Value, json};
 
 use crate::watches::GroupKind;
@@ -64,20 +64,19 @@ impl Released {
         if !is_unavailable(status) || (pod.has_returned && !is_rolled_out) {
             return;
         }
-        let count = |status: &Value, field: &str| status[field].as_i64().unwrap_or(0);
         status["availableReplicas"] = 1.into();
-        let mut missing = count(status, "unavailableReplicas");
+        let mut missing = count(&status["unavailableReplicas"]);
         if is_rolled_out {
             // The pod stands in for its successor.
             for field in ["replicas", "updatedReplicas", "readyReplicas"] {
-                status[field] = count(status, field).max(1).into();
+                status[field] = count(&status[field]).max(1).into();
             }
             missing = (missing - 1).max(0);
             status["unavailableReplicas"] = missing.into();
         } else {
             // The pod may be an old one, which must not complete the rollout of a broken version.
             for field in ["replicas", "readyReplicas"] {
-                status[field] = (count(status, field) + 1).into();
+                status[field] = (count(&status[field]) + 1).into();
             }
         }
         let conditions = status.get_mut("conditions").and_then(Value::as_array_mut);

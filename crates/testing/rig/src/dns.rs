@@ -3,26 +3,8 @@
 use kogge_api::dns::ENDPOINT;
 use kogge_model::{ObjectKey, json::strings, object, well_known::SYSTEM_NAMESPACE};
 use kogge_testkit::Api;
+pub use kogge_testkit::manifests::DNS_ENDPOINTS as DEFINITION;
 use serde_json::{Value, json};
-
-/// A definition of external-dns's kind, without its schema.
-pub const DEFINITION: &str = "---
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata:
-  name: dnsendpoints.externaldns.k8s.io
-  annotations: {api-approved.kubernetes.io: 'unapproved, for tests'}
-spec:
-  group: externaldns.k8s.io
-  scope: Namespaced
-  names: {kind: DNSEndpoint, plural: dnsendpoints}
-  versions:
-  - name: v1alpha1
-    served: true
-    storage: true
-    subresources: {status: {}}
-    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
-";
 
 /// Sets the address of a Service or an Ingress, if the cluster has the object.
 pub fn give_address(cluster: &Api, key: &ObjectKey, address: &str) {

@@ -6,6 +6,25 @@ use std::fmt;
 /// The namespace `shop`.
 pub const NAMESPACE: &str = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n";
 
+/// A definition of external-dns's kind, without its schema.
+pub const DNS_ENDPOINTS: &str = "---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: dnsendpoints.externaldns.k8s.io
+  annotations: {api-approved.kubernetes.io: 'unapproved, for tests'}
+spec:
+  group: externaldns.k8s.io
+  scope: Namespaced
+  names: {kind: DNSEndpoint, plural: dnsendpoints}
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+";
+
 /// Returns a Deployment.
 pub fn deployment(name: &str, replicas: u32) -> String {
     format!(

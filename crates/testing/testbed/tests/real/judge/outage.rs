@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use kogge_testbed::{Shape, run::throughout};
+use kogge_testkit::manifests::DNS_ENDPOINTS;
 
 use super::{alone, create_namespace, main_and_spare, pods, workload};
 use crate::fleet::{self, Fleet, TAG, contains, wait, wait_for};
@@ -17,23 +18,6 @@ const OUTAGE: Duration = Duration::from_mins(6);
 const AWAY: [&str; 2] = ["eu-1", "ap-1"];
 
 const RECORDS: &str = "kubectl get dnsendpoints -n kogge-system -o 'jsonpath={.items[*].spec.endpoints[*].targets[*]}'";
-
-/// External-dns's kind, without its schema.
-const DNS_ENDPOINTS: &str = "
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata:
-  name: dnsendpoints.externaldns.k8s.io
-  annotations: {api-approved.kubernetes.io: 'unapproved, for tests'}
-spec:
-  group: externaldns.k8s.io
-  scope: Namespaced
-  names: {kind: DNSEndpoint, plural: dnsendpoints}
-  versions:
-  - name: v1alpha1
-    served: true
-    storage: true
-    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}";
 
 fn install(fleet: &Fleet, binary: &std::path::Path) -> Result<()> {
     fleet.use_binary(binary, &[TAG])?;

@@ -35,27 +35,27 @@ struct Hidden {
 pub(super) async fn render(program: &Program, job: &Job) -> Result<Waiting, String> {
     let running = job.running.as_ref().map(Stored::objects).unwrap_or_default();
     let first = attempt(program, job, &Hidden::default()).await;
-    let with_all = first.as_ref().ok().and_then(|(_, it)| Some(it.as_ref()?.objects.clone()));
-    let found = match (&first, &with_all) {
-        (_, Some(objects)) => hidden(job, objects, &running).await?,
-        (Err(_), _) => hidden_after_failure(program, job, &running).await?,
-        (Ok(_), None) => None,
+    let found = match &first {
+        Ok((_, Some(render))) => hidden(job, &render.objects, &running).await?,
+        Ok((_, None)) => None,
+        Err(_) => hidden_after_failure(program, job, &running).await?,
     };
-    let (helm, mut render) = match &found {
-        None => first?,
-        Some(hidden) => {
-            drop(first);
-            let second = attempt(program, job, hidden).await;
-            let (helm, render) = second.map_err(|why| with_cause(why, &hidden.named))?;
-            helm.reveal_apis();
-            (helm, render)
+    let earlier = job.running.as_ref().and_then(|it| it.withheld.as_ref());
+    let Some(hidden) = found else {
+        let (helm, mut render) = first?;
+        if let Some(Render { objects, .. }) = &mut render {
+            objects.extend(kept_data(running, objects, &[], earlier.is_some()));
         }
+        return Ok((helm, render));
     };
+    // This also ends the first run of Helm.
+    let with_all = first.ok().and_then(|(_, render)| Some(render?.objects));
+    let second = attempt(program, job, &hidden).await;
+    let (helm, mut render) = second.map_err(|why| with_cause(why, &hidden.named))?;
+    helm.reveal_apis();
     if let Some(Render { objects, .. }) = &mut render {
-        let digest = found.map(|it| it.named.digest());
-        let earlier = job.running.as_ref().and_then(|it| it.withheld.as_ref());
-        let is_in_doubt =
-            with_all.is_none() || earlier.is_some_and(|it| Some(it) != digest.as_ref());
+        let sees_other_apis = earlier.is_some_and(|it| *it != hidden.named.digest());
+        let is_in_doubt = with_all.is_none() || sees_other_apis;
         objects.extend(kept_data(running, objects, &with_all.unwrap_or_default(), is_in_doubt));
     }
     Ok((helm, render))

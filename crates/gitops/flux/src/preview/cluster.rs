@@ -2,18 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::{flux::KustomizationSpec, kind::HELM_RELEASE};
-use kogge_flux_core::context::Versions;
+use kogge_api::{ObjectMeta, flux::KustomizationSpec, kind::HELM_RELEASE};
+use kogge_flux_core::{context::Versions, stages};
 use kogge_flux_instances::is_taken_over;
 use kogge_flux_kustomizations::{Obstacle, deletes_objects};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
     data::may_be_data,
+    inventory::Id,
     removal::{Cause, Fate, Removal},
 };
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     Difference, Objects, Origin, Preview, fates,
@@ -107,6 +108,12 @@ impl Preview {
                 }
             }
         }
+        for (key, origin) in owners.iter().filter(|(_, it)| !unknown.contains(&it.owner)) {
+            let stored = renderer.hubs()[0].cache.value(key);
+            if let Some(instance) = stored.filter(|_| renderer.versions == Versions::Staged) {
+                self.differences.extend(kept_by_undo(&instance, origin, &both));
+            }
+        }
         let decided = fates::on_cluster(renderer.hubs(), cluster, &both);
         let [mut old, mut new] = both;
         given_up.retain(|Origin { root, .. }| {
@@ -139,6 +146,39 @@ impl Preview {
             }
         }
     }
+}
+
+/// The deletions of the objects that an automatic undo has kept, if the instance stops keeping them.
+/// Neither render has these objects, so they come from its status.
+fn kept_by_undo(instance: &Value, origin: &Origin, [old, new]: &[Expanded; 2]) -> Vec<Difference> {
+    let keeps = |owner: &Value| {
+        let metadata = ObjectMeta::deserialize(&owner["metadata"]).unwrap_or_default();
+        stages::reason_to_keep(&metadata).is_some()
+    };
+    let key = ObjectKey::of(instance);
+    let keeps_later = new.owners.get(&key).is_none_or(|it| keeps(&it.manifest));
+    if !keeps(instance) || keeps_later || !prunes(origin, [new, old]) {
+        return Vec::new();
+    }
+    let list = if HELM_RELEASE.matches(&key) { "leftovers" } else { "inventory" };
+    let entries = object::items(instance, &format!("/status/{list}/entries")).iter();
+    let owned = entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key()));
+    // Without the cluster, a render may have a namespace for a kind that has none.
+    let is_rendered = |own: &ObjectKey| {
+        let mut rendered = old.objects.keys().chain(new.objects.keys());
+        rendered.any(|it| {
+            (&it.group, &it.kind) == (&own.group, &own.kind)
+                && ["", it.namespace.as_str()].contains(&own.namespace.as_str())
+                && (it.name == own.name || *it == key_on(&origin.cluster, own))
+        })
+    };
+    let deletion = |key: ObjectKey| {
+        let version = if key.group.is_empty() { "v1".into() } else { format!("{}/v1", key.group) };
+        let metadata = json!({"namespace": key.namespace, "name": key.name});
+        let head = json!({"apiVersion": version, "kind": key.kind, "metadata": metadata});
+        Difference { origin: origin.clone(), key, versions: [Some(head), None] }
+    };
+    owned.filter(|it| !is_rendered(it)).map(deletion).collect()
 }
 
 /// The obstacle that the change causes, or that hides its effect. An approval must not look harmless

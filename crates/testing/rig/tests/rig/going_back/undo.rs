@@ -104,6 +104,24 @@ fn automatic_undo_keeps_the_limit_of_its_stage() {
 }
 
 #[test]
+fn status_offers_a_deletion_only_if_the_undone_revision_has_added_objects() {
+    both_ways(|way| {
+        let stages = format!("onFailure: Undo, stages: [{{{CANARY}, soak: 1h}}, {{name: rest}}]");
+        let shop = start(way, &stages);
+        for (tag, added) in [("2", String::new()), ("3", config_map("default", "new", 1))] {
+            shop.commit("app", &(web(tag) + &added));
+            reports(&shop, "soaks");
+            shop.cluster.annotate("pods -l app=web", "kogge.dev/sim-fault=crash");
+            reports(&shop, BACK);
+            let status = shop.hub.kogge("rollout status all --cluster-wide").ok();
+            assert_eq!(status.contains("To delete"), !added.is_empty(), "{status}");
+            assert_eq!(status.contains("delete configmap/new"), !added.is_empty(), "{status}");
+            assert!(status.contains("Undone") && status.contains("NotReached"), "{status}");
+        }
+    });
+}
+
+#[test]
 fn silent_cluster_stops_a_rollout_and_an_undo_names_it() {
     both_ways(|way| {
         let mut shop = start(way, &format!("onFailure: Undo, stages: [{{{CANARY}, soak: 1h}}]"));

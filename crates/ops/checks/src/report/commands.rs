@@ -37,10 +37,7 @@ impl Site<'_> {
     pub fn fix(&self) -> (String, Option<String>) {
         let (note, command) = match &self.finding.fix {
             Fix::Advice => (String::new(), None),
-            Fix::Run(command) => match self.owner_that_reverts(command) {
-                Some(owner) => (self.source(&owner), None),
-                None => self.here(command),
-            },
+            Fix::Run(command) => self.here(command),
             // The workload creates a deleted pod again, so the command must not name the workload.
             Fix::Delete if self.finding.object != *self.workload => {
                 self.here(&Command::on("delete", &self.finding.object, &[]))
@@ -79,16 +76,6 @@ impl Site<'_> {
             && matches!(command, Command::On(on)
                 if origin::instance_with(self.snapshot, cluster, &on.object).is_some());
         route.line(command, cluster, is_of_instance)
-    }
-
-    /// The Kustomization or the HelmRelease of the object that a command would edit.
-    fn owner_that_reverts(&self, command: &Command) -> Option<ObjectKey> {
-        let Command::On(on) = command else { return None };
-        let edits = ["edit", "patch"].contains(&on.verb.as_str());
-        match edits.then(|| origin::origin(self.snapshot, self.cluster, &on.object))? {
-            Origin::Flux { owner, .. } => Some(owner),
-            _ => None,
-        }
     }
 
     fn change(&self) -> (String, Option<String>) {
@@ -140,7 +127,6 @@ impl Site<'_> {
 
     fn source(&self, owner: &ObjectKey) -> String {
         let is_release = owner.kind != KUSTOMIZATION.name;
-        let is_own = matches!(self.origin, Origin::Flux { owner: own, .. } if own == owner);
         let stored = self.snapshot.hub.as_ref().and_then(|hub| hub.find(owner));
         let owner = title(owner);
         if is_release {
@@ -148,7 +134,7 @@ impl Site<'_> {
             let change = if is_in_git { "In Git, change" } else { "Change" };
             return format!("{change} the chart or the values of {owner}, which installs it.");
         }
-        let Some(spec) = self.owner.filter(|_| is_own).map(|it| &it.spec) else {
+        let Some(spec) = self.owner.map(|it| &it.spec) else {
             return format!("Change it in Git, since {owner} applies it.");
         };
         let path = if spec.path.is_empty() { "./" } else { &spec.path };

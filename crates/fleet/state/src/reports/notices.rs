@@ -114,17 +114,18 @@ pub fn state(Notice { kind, detail, .. }: &Notice) -> String {
 
 /// Returns the advice with the command that removes a left object.
 pub fn removal(cluster: &str, key: &ObjectKey) -> String {
-    advice(&["--context", cluster], key)
+    // The reader of a plan may have no context for the cluster.
+    format!("to remove it, an admin can run: {}", deletion(&["--context", cluster], key))
 }
 
 /// Like [`removal`], for a template.
 pub fn removal_on_hub(key: &ObjectKey) -> String {
-    advice(&[], key)
+    format!("to remove it, run: {}", deletion(&[], key))
 }
 
-fn advice(context: &[&str], key: &ObjectKey) -> String {
+fn deletion(context: &[&str], key: &ObjectKey) -> Command {
     let object = ObjectKey { namespace: String::new(), ..key.clone() }.to_string();
     let namespace = ["-n", &key.namespace].into_iter().filter(|_| !key.namespace.is_empty());
     let words = ["kubectl"].into_iter().chain(context.iter().copied()).chain(["delete", &object]);
-    format!("to remove it, run: {}", Command::of(words.chain(namespace)))
+    Command::of(words.chain(namespace))
 }

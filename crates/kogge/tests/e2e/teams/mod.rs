@@ -58,7 +58,7 @@ fn add_team(story: &Story) {
          kogge plan -f fleet/teams/fees.yaml && rm fleet/teams/fees.yaml",
     );
     assert!(
-        plan.contains("create resourcequota/team -n fees") && !plan.contains("arning"),
+        plan.contains("create resourcequota/team -n fees") && !plan.contains("selects"),
         "{plan}"
     );
     story.hub.api.shows("get kustomization fleet -n kogge-system", "True");

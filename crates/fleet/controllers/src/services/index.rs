@@ -8,7 +8,7 @@ use std::{
 };
 
 use kogge_apiserver::Resource;
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{ObjectKey, budget::Usage, locks, object};
 use kogge_state::{reports::Reports, services::slice_key, works::endpoints::Sources};
 use kogge_view::view::{Progress, Sink};
 use serde_json::Value;
@@ -29,21 +29,24 @@ struct Inner {
     /// The service of each slice.
     services: BTreeMap<ObjectKey, ObjectKey>,
     stale: BTreeSet<ObjectKey>,
-    bytes: usize,
+    usage: Usage,
+    limit: usize,
     /// Set while the slices may be outdated or incomplete.
     interrupted: Option<Instant>,
     failure: Option<String>,
 }
 
 impl SliceIndex {
-    pub fn new(reports: Reports) -> Self {
+    /// `limit` is that of the cluster's slices in bytes, which its namespaces share.
+    pub fn new(reports: Reports, limit: usize) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             reports,
             subscribed: BTreeSet::new(),
             by_service: BTreeMap::new(),
             services: BTreeMap::new(),
             stale: BTreeSet::new(),
-            bytes: 0,
+            usage: Usage::default(),
+            limit,
             interrupted: Some(Instant::now()),
             failure: None,
         })))
@@ -68,9 +71,14 @@ impl SliceIndex {
         let inner = locks::lock(&self.0);
         let local = inner.slices(service).filter_map(|(_, slice)| match slice {
             Slice::Local(json) => Some(json.as_str()),
-            Slice::Imported(_) => None,
+            Slice::Imported(_) | Slice::Omitted => None,
         });
         match inner.interrupted {
+            None if inner.slices(service).any(|(_, it)| *it == Slice::Omitted) => {
+                Exporter::Oversized(
+                    "more EndpointSlices than the share of its namespace".to_owned(),
+                )
+            }
             None => Exporter::of(&local.collect::<Vec<_>>()),
             Some(since) if since.elapsed() < PATIENCE => Exporter::Connecting,
             Some(_) => Exporter::Silent(inner.failure.as_deref().unwrap_or("no answer").into()),
@@ -81,7 +89,7 @@ impl SliceIndex {
     pub fn imported(&self, service: &ObjectKey) -> Option<Sources> {
         let inner = locks::lock(&self.0);
         let copies = inner.slices(service).filter_map(|(key, slice)| match slice {
-            Slice::Local(_) => None,
+            Slice::Local(_) | Slice::Omitted => None,
             Slice::Imported(source) => Some((key.clone(), source.clone())),
         });
         inner.interrupted.is_none().then(|| copies.collect())
@@ -93,14 +101,19 @@ impl Inner {
         self.by_service.get(service).into_iter().flatten()
     }
 
-    fn set(&mut self, key: &ObjectKey, now: Option<(ObjectKey, Slice)>) {
+    fn set(&mut self, key: &ObjectKey, mut now: Option<(ObjectKey, Slice)>) {
         self.stale.remove(key);
         let before = self.take(key);
+        if let Some((_, slice @ Slice::Local(_))) = &mut now
+            && !self.usage.admits(&key.namespace, self.limit)
+        {
+            *slice = Slice::Omitted;
+        }
         if before != now && self.interrupted.is_none() {
             before.iter().chain(&now).for_each(|(service, _)| self.notify(service));
         }
         if let Some((service, slice)) = now {
-            self.bytes += key.name.len() + slice.bytes();
+            self.usage.add(&key.namespace, key.name.len() + slice.bytes());
             self.services.insert(key.clone(), service.clone());
             self.by_service.entry(service).or_default().insert(key.clone(), slice);
         }
@@ -113,7 +126,7 @@ impl Inner {
         if slices.is_empty() {
             self.by_service.remove(&service);
         }
-        self.bytes -= key.name.len() + slice.bytes();
+        self.usage.subtract(&key.namespace, key.name.len() + slice.bytes());
         Some((service, slice))
     }
 
@@ -147,7 +160,7 @@ impl Sink for SliceIndex {
     fn upsert(&self, object: &Value) -> usize {
         let mut inner = locks::lock(&self.0);
         inner.set(&key_of(object), Slice::read(object));
-        inner.bytes
+        inner.usage.total()
     }
 
     fn remove(&self, object: &Value) {
@@ -173,5 +186,34 @@ impl Sink for SliceIndex {
         if let Progress::Outdated(why) | Progress::Missing(why) = progress {
             inner.failure = Some(why);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_api::services::{GROUP, IMPORT};
+    use kogge_model::well_known::SERVICE_NAME_LABEL;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn namespace_with_too_many_slices_leaves_space_for_the_others() {
+        const LIMIT: usize = 64 << 10;
+        let index = SliceIndex::new(Reports::new().0, LIMIT);
+        let add = |namespace: &str, number: usize| {
+            let labels = json!({SERVICE_NAME_LABEL: "web"});
+            let ports = vec![json!({"name": "http", "port": 80}); 100];
+            index.upsert(&json!({"addressType": "IPv4", "ports": ports,
+                "metadata": {"name": format!("s{number}"), "namespace": namespace, "labels": labels}}))
+        };
+        for number in 0..100 {
+            add("ads", number);
+        }
+        assert!(add("shop", 0) <= LIMIT);
+        index.report(Progress::Live);
+        let exported = |namespace| index.exported(&ObjectKey::new(GROUP, IMPORT, namespace, "web"));
+        assert!(matches!(exported("ads"), Exporter::Oversized(_)));
+        assert_eq!(exported("shop").slices().len(), 1);
     }
 }

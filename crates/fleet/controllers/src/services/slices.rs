@@ -27,6 +27,8 @@ pub(super) enum Slice {
     Local(String),
     /// A copy from this cluster. It is never exported again.
     Imported(String),
+    /// A local slice for which its namespace had no space.
+    Omitted,
 }
 
 impl Slice {
@@ -55,8 +57,10 @@ impl Slice {
     }
 
     pub fn bytes(&self) -> usize {
-        let (Self::Local(text) | Self::Imported(text)) = self;
-        text.len()
+        match self {
+            Self::Local(text) | Self::Imported(text) => text.len(),
+            Self::Omitted => 0,
+        }
     }
 }
 

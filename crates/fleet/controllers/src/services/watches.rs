@@ -56,7 +56,7 @@ impl Watches {
     }
 
     fn start(&self, cluster: &str) -> Running {
-        let index = SliceIndex::new(self.reports.clone());
+        let index = SliceIndex::new(self.reports.clone(), self.budget.of_one_cluster());
         let task = follow(
             self.apis.clone(),
             cluster.into(),

@@ -38,6 +38,10 @@ impl Budget {
         Self { name, limit, used: Arc::default() }
     }
 
+    pub fn of_one_cluster(&self) -> usize {
+        self.limit / CLUSTER_SHARE
+    }
+
     pub fn lease(&self, cluster: &str) -> Lease {
         Lease { budget: self.clone(), cluster: cluster.to_owned(), bytes: Mutex::new(0) }
     }
@@ -57,7 +61,7 @@ impl Lease {
             Some(known) => *known = own,
             None => drop(used.by_cluster.insert(cluster.clone(), own)),
         }
-        let share = limit / CLUSTER_SHARE;
+        let share = self.budget.of_one_cluster();
         let why = if bytes <= before {
             return Ok(());
         } else if share < own {

@@ -30,7 +30,7 @@ use crate::access::ClusterApi;
 const GRACE: Duration = Duration::from_secs(30);
 
 /// The most bytes of one kind and cluster: about 100,000 pods.
-const MAX_BYTES: usize = 512 << 20;
+pub(super) const MAX_BYTES: usize = 512 << 20;
 
 const PAGE_ITEMS: usize = 500;
 

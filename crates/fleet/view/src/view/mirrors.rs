@@ -12,7 +12,7 @@ use std::{
 use jiff::Timestamp;
 use kogge_apiserver::{Mirror, MirrorReader, Resource};
 use kogge_engine::cache::Cache;
-use kogge_model::locks;
+use kogge_model::{budget::is_unknown, locks, text::list};
 use kogge_store::Store;
 use serde_json::Value;
 use tokio::{
@@ -23,7 +23,7 @@ use tokio::{
 
 use super::{
     budget::Budget,
-    feed::{Feed, Progress, Sink},
+    feed::{Feed, MAX_BYTES, Progress, Sink},
     instances, names,
 };
 use crate::access::{ClusterApi, ClusterApis};
@@ -34,6 +34,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(2);
 /// A mirror is dropped after this time without a reader.
 const IDLE_TIME: Duration = Duration::from_mins(10);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
+
+const MOST_NAMED: usize = 3;
 
 type ProgressByCluster = watch::Sender<BTreeMap<String, Progress>>;
 
@@ -95,6 +97,27 @@ impl Mirrors {
         (reader, clusters.iter().filter_map(warning).collect())
     }
 
+    /// A warning for each cluster on which the namespace, or without one any namespace, is over its share.
+    pub fn omissions(
+        &self,
+        resource: &Resource,
+        clusters: &[Arc<ClusterApi>],
+        namespace: Option<&str>,
+    ) -> Vec<(String, String)> {
+        let Some(mirror) = self.get(resource) else { return Vec::new() };
+        let warning = |api: &Arc<ClusterApi>| {
+            let cut = mirror.cut(&api.name);
+            let names = match namespace {
+                Some(own) => is_unknown(&cut, own).then(|| own.to_owned())?,
+                None => (!cut.is_empty()).then(|| list(&cut, MOST_NAMED))?,
+            };
+            let plural = &resource.plural;
+            let why = format!("{} has more of them in {names} than the hub keeps", api.name);
+            Some((api.name.clone(), format!("some {plural} are missing or outdated: {why}")))
+        };
+        clusters.iter().filter_map(warning).collect()
+    }
+
     /// Drops idle mirrors. Never returns.
     pub async fn expire(&self) {
         loop {
@@ -105,6 +128,7 @@ impl Mirrors {
 
     fn start(&self, resource: &Arc<Resource>) -> Running {
         let mirror = Mirror::new(resource.clone(), self.store.clone(), (self.now)());
+        mirror.share_bytes(MAX_BYTES);
         let progress = ProgressByCluster::default();
         let mut tasks = JoinSet::new();
         tasks.spawn(run_feeds(

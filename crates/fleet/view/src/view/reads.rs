@@ -132,7 +132,8 @@ impl FleetView {
                 metrics::list(resource, namespace, &clusters, &self.metrics).await;
             (Source::Unpaged(objects), warnings)
         } else {
-            let (mirror, warnings) = self.mirrors.read(resource, &clusters).await;
+            let (mirror, mut warnings) = self.mirrors.read(resource, &clusters).await;
+            warnings.extend(self.mirrors.omissions(resource, &clusters, namespace));
             (Source::Mirror(mirror), warnings)
         };
         // `kubectl delete` would take an empty list for a finished deletion.

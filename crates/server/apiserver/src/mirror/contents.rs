@@ -7,7 +7,10 @@ use std::{
 
 use bytes::Bytes;
 use futures::FutureExt as _;
-use kogge_model::well_known::CLUSTER_LABEL;
+use kogge_model::{
+    budget::{Usage, record_cut},
+    well_known::CLUSTER_LABEL,
+};
 use kogge_store::{Change, Entry, Expect, Key, Op, Page, RangeQuery, Revision, Store};
 
 pub(super) struct Contents {
@@ -19,12 +22,37 @@ pub(super) struct Contents {
     labelled: BTreeSet<Key>,
     origins: BTreeMap<String, Origin>,
     merged: Arc<dyn Store>,
+    /// The bytes that the namespaces of one origin share.
+    pub limit: usize,
 }
 
 #[derive(Default)]
 struct Origin {
     objects: BTreeMap<Key, Mirrored>,
-    bytes: usize,
+    usage: Usage,
+    /// The namespaces that lack objects or changes since the last list, as they were over their share.
+    cut: BTreeSet<String>,
+}
+
+impl Origin {
+    /// Returns whether the object may take this size. If not, its last version stays.
+    fn admits(&mut self, key: &str, size: usize, limit: usize) -> bool {
+        let known = self.objects.get_mut(key);
+        let grows = known.as_ref().is_none_or(|it| it.size() < size);
+        if !grows || self.usage.admits(namespace_of(key), limit) {
+            return true;
+        }
+        if let Some(known) = known {
+            known.is_stale = false;
+        }
+        record_cut(&mut self.cut, namespace_of(key));
+        false
+    }
+}
+
+/// For a kind without namespaces it is the kind's name, so that all objects have one share.
+fn namespace_of(key: &str) -> &str {
+    key.rsplit('/').nth(1).unwrap_or_default()
 }
 
 struct Mirrored {
@@ -48,10 +76,15 @@ impl Contents {
             labelled: BTreeSet::new(),
             origins: BTreeMap::new(),
             merged,
+            limit: usize::MAX,
         }
     }
 
     pub fn upsert(&mut self, origin: &str, key: &str, version: &str, bytes: Bytes) -> usize {
+        let known = self.origins.entry(origin.to_owned()).or_default();
+        if !known.admits(key, version.len() + bytes.len(), self.limit) {
+            return known.usage.total();
+        }
         let (key, bytes) = match self.merged.get(key) {
             // An unchanged object keeps sharing its memory with the merged store.
             Some(known) if known.value == bytes => (known.key, known.value),
@@ -63,23 +96,29 @@ impl Contents {
         }
         let origin = self.origins.entry(origin.to_owned()).or_default();
         let object = Mirrored { version: version.into(), bytes, is_stale: false };
-        origin.bytes += object.size();
-        origin.bytes -= origin.objects.insert(key, object).map_or(0, |it| it.size());
-        origin.bytes
+        origin.usage.add(namespace_of(&key), object.size());
+        let before = origin.objects.insert(key.clone(), object);
+        origin.usage.subtract(namespace_of(&key), before.map_or(0, |it| it.size()));
+        origin.usage.total()
+    }
+
+    pub fn cut(&self, origin: &str) -> BTreeSet<String> {
+        self.origins.get(origin).map(|it| it.cut.clone()).unwrap_or_default()
     }
 
     pub fn remove(&mut self, origin: &str, key: &str) {
         let Some(origin) = self.origins.get_mut(origin) else { return };
         let Some((key, object)) = origin.objects.remove_entry(key) else { return };
-        origin.bytes -= object.size();
+        origin.usage.subtract(namespace_of(&key), object.size());
         if !self.stored.contains_key(&key) {
             self.publish(&key, None);
         }
     }
 
     pub fn mark_stale(&mut self, origin: &str) {
-        let objects = self.origins.get_mut(origin).into_iter().flat_map(|it| &mut it.objects);
-        objects.for_each(|(_, it)| it.is_stale = true);
+        let Some(origin) = self.origins.get_mut(origin) else { return };
+        origin.cut.clear();
+        origin.objects.values_mut().for_each(|it| it.is_stale = true);
     }
 
     pub fn remove_stale(&mut self, origin: &str) {

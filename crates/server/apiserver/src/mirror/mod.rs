@@ -9,6 +9,7 @@ mod contents;
 mod tests;
 
 use std::{
+    collections::BTreeSet,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -75,6 +76,16 @@ impl Mirror {
         let bytes = self.resource.to_stored(object);
         let version = object::meta(object, "resourceVersion");
         locks::lock(&self.contents).upsert(origin, &self.key_of(object), version, bytes)
+    }
+
+    /// Lets the namespaces of each origin share these bytes. The largest then get no further objects.
+    pub fn share_bytes(&self, limit: usize) {
+        locks::lock(&self.contents).limit = limit;
+    }
+
+    /// The namespaces of an origin that lack objects or changes, since they are over their share.
+    pub fn cut(&self, origin: &str) -> BTreeSet<String> {
+        locks::lock(&self.contents).cut(origin)
     }
 
     pub fn remove(&self, origin: &str, object: &Value) {

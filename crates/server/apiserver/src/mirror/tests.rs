@@ -114,3 +114,20 @@ async fn pages_of_one_origin_show_one_revision_and_skip_other_origins() {
     );
     assert_eq!(read(&RangeQuery::default()).0, ["a.eu", "new", "changed", CLUSTER_LABEL]);
 }
+
+#[tokio::test]
+async fn namespace_with_too_many_objects_leaves_space_for_the_others() {
+    const LIMIT: usize = 8 << 10;
+    let (_, mirror) = empty();
+    mirror.share_bytes(LIMIT);
+    let add = |namespace: &str, name: &str| {
+        let mut object = pod(name, name);
+        object["metadata"]["namespace"] = namespace.into();
+        mirror.upsert("eu", &object)
+    };
+    for number in 0..500 {
+        add("ads", &number.to_string());
+    }
+    assert!(add("shop", "web") <= LIMIT && uids(&mirror).contains(&"web".to_owned()));
+    assert_eq!(mirror.cut("eu"), ["ads".to_owned()].into());
+}

@@ -2,7 +2,10 @@
 //!
 //! Over the limit, the largest share loses its last entries. So an owner that stays within an equal
 //! part of the limit loses nothing, whatever the others add. The result names the shares that were
-//! cut: their missing entries are unknown, and must not count as gone.
+//! cut: their missing entries are unknown, and must not count as gone. A store that follows a
+//! watch keeps a [`Usage`] instead.
+
+mod usage;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,6 +13,8 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize, Serializer};
+
+pub use self::usage::Usage;
 
 /// Stands for all shares among those that were cut.
 pub const ALL_SHARES: &str = "*";
@@ -70,9 +75,9 @@ impl<T> Budget<T> {
         }
         self.entries += 1;
         self.bytes += bytes;
-        self.change(share, |it| {
-            it.entries.push((bytes, entry));
-            it.bytes += bytes;
+        self.change(share, |own| {
+            own.entries.push((bytes, entry));
+            own.bytes += bytes;
         });
         while self.entries > self.limit.entries || self.bytes > self.limit.bytes {
             self.cut_largest();
@@ -284,7 +289,8 @@ mod tests {
                 let own = |all: &[(&'static str, usize)]| -> Vec<_> {
                     all.iter().copied().filter(|(name, _)| *name == share).collect()
                 };
-                let (added, stayed) = (own(&entries), own(kept.entries()));
+                let added = own(&entries);
+                let stayed = own(kept.entries());
                 prop_assert!(added.starts_with(&stayed));
                 prop_assert_eq!(kept.cut().contains(share), added != stayed);
                 prop_assert!(added == stayed || added.len() > 4 || bytes(&added) > 40);

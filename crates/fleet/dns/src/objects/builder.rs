@@ -15,47 +15,41 @@ use crate::{
     settings::Terms,
 };
 
-/// The bytes that another namespace adds to one name of a Gateway: about fifty routes with their
-/// Services. Without this limit its routes could use up the share of the Gateway's namespace.
-const GUEST_BYTES: usize = 24 << 10;
+/// The bytes that the routes of one namespace add to the names of other namespaces' Gateways: about 400
+/// routes with their Services. All such guests together get half of the cluster's budget, so that they
+/// cannot use up the share of a Gateway's namespace.
+const GUEST_BYTES: usize = 192 << 10;
+const ALL_GUESTS_BYTES: usize = ENTRANCES.bytes / 2;
 
 pub(super) struct Builder<'a> {
     objects: &'a BTreeMap<ObjectKey, Known>,
     /// The Services with a ready endpoint.
     ready: BTreeSet<&'a ObjectKey>,
+    /// The bytes of each guest in all entrances.
+    guests: BTreeMap<String, usize>,
+    guests_bytes: usize,
+    /// The bytes of the present entrance's own namespace in it.
+    own_bytes: usize,
     /// The namespaces of the names, routes and backends that were left out.
     pub cut: BTreeSet<String>,
 }
 
-/// The bytes that each namespace has added to one entrance.
-struct Spent<'a> {
-    own: &'a str,
-    by_namespace: BTreeMap<String, usize>,
-}
-
-impl Spent<'_> {
-    /// Returns whether the namespace is still within its limit.
-    fn add(&mut self, namespace: &str, bytes: usize) -> bool {
-        *self.by_namespace.entry(namespace.to_owned()).or_default() += bytes;
-        self.is_within(namespace)
-    }
-
-    fn is_within(&self, namespace: &str) -> bool {
-        let limit = if namespace == self.own { ENTRANCES.bytes } else { GUEST_BYTES };
-        self.by_namespace.get(namespace).is_none_or(|it| *it <= limit)
-    }
-}
-
 impl<'a> Builder<'a> {
     pub fn new(objects: &'a BTreeMap<ObjectKey, Known>) -> Self {
-        let ready = objects.values().filter_map(|it| it.serves.as_ref()).collect();
-        Self { objects, ready, cut: BTreeSet::new() }
+        Self {
+            objects,
+            ready: objects.values().filter_map(|it| it.serves.as_ref()).collect(),
+            guests: BTreeMap::new(),
+            guests_bytes: 0,
+            own_bytes: 0,
+            cut: BTreeSet::new(),
+        }
     }
 
     /// `None` if the entrance alone exceeds the budget of the cluster.
     pub fn entrance(&mut self, live: &Value, name: String) -> Option<Entrance> {
         let key = ObjectKey::of(live);
-        let mut spent = Spent { own: object::namespace(live), by_namespace: BTreeMap::new() };
+        self.own_bytes = 0;
         let mut entrance = Entrance {
             name,
             terms: Terms::of(live),
@@ -66,18 +60,40 @@ impl<'a> Builder<'a> {
             ..Entrance::default()
         };
         let (routes, services) = self.behind(live, &entrance);
-        self.add_backends(&mut entrance, services, &mut spent);
-        let fitting = routes.into_iter().filter(|it| spent.add(&it.namespace, self.bytes(it)));
-        entrance.routes = fitting.cloned().collect();
-
+        self.add_backends(&mut entrance, services);
+        for route in routes {
+            if self.spend(&entrance, &route.namespace, route) {
+                entrance.routes.push(route.clone());
+            }
+        }
         let services = entrance.backends.iter().map(|it| &it.service);
         let behind = entrance.routes.iter().chain(services).filter_map(|it| self.objects.get(it));
         let further_owners: BTreeSet<_> = behind.flat_map(|it| it.owners.clone()).collect();
         entrance.further_owners = further_owners.into_iter().collect();
-        for namespace in spent.by_namespace.keys().filter(|it| !spent.is_within(it)) {
+        (self.own_bytes <= ENTRANCES.bytes).then_some(entrance)
+    }
+
+    /// Returns whether a route or a Service fits into the bytes of the namespace that has named it.
+    fn spend(&mut self, entrance: &Entrance, namespace: &str, key: &ObjectKey) -> bool {
+        let known = self.objects.get(key);
+        let bytes = json_bytes(key) + known.map_or(0, |it| it.bytes);
+        let fits = if namespace == entrance.object.namespace {
+            self.own_bytes += bytes;
+            self.own_bytes <= ENTRANCES.bytes
+        } else {
+            let spent = self.guests.entry(namespace.to_owned()).or_default();
+            let fits =
+                *spent + bytes <= GUEST_BYTES && self.guests_bytes + bytes <= ALL_GUESTS_BYTES;
+            if fits {
+                *spent += bytes;
+                self.guests_bytes += bytes;
+            }
+            fits
+        };
+        if !fits {
             record_cut(&mut self.cut, namespace);
         }
-        spent.is_within(spent.own).then_some(entrance)
+        fits
     }
 
     /// Returns the routes that take the name's requests, and the Services that get them. Each Service
@@ -109,29 +125,20 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// Ready backends come first, so that a cut never makes a serving name look down.
-    fn add_backends(
-        &self,
-        entrance: &mut Entrance,
-        services: BTreeMap<ObjectKey, String>,
-        spent: &mut Spent<'_>,
-    ) {
+    /// Ready backends come first, and the first one always stays. So a cut never makes a serving name
+    /// look down.
+    fn add_backends(&mut self, entrance: &mut Entrance, services: BTreeMap<ObjectKey, String>) {
         let mut services = Vec::from_iter(services);
         services.sort_by_key(|(service, _)| !self.ready.contains(service));
         for (service, namespace) in services {
-            if spent.is_within(&namespace) && spent.add(&namespace, self.bytes(&service)) {
-                let selector = self.objects.get(&service).map(|it| it.selector.clone());
+            let fits = self.spend(entrance, &namespace, &service);
+            if fits || entrance.backends.is_empty() {
+                let known = self.objects.get(&service).filter(|_| fits);
+                let selector = known.map(|it| it.selector.clone()).unwrap_or_default();
                 let is_ready = self.ready.contains(&service);
-                let selector = selector.unwrap_or_default();
                 entrance.backends.push(Backend { service, selector, is_ready });
             }
         }
         entrance.backends.sort_by(|a, b| a.service.cmp(&b.service));
-    }
-
-    /// The bytes that a route or a Service adds to an entrance, roughly.
-    fn bytes(&self, key: &ObjectKey) -> usize {
-        let known = self.objects.get(key);
-        json_bytes(key) + known.map_or(0, |it| json_bytes(&(&it.selector, &it.owners)))
     }
 }

@@ -27,6 +27,9 @@ use crate::{
     settings::{GATEWAY_GROUP, may_have_names, names_of, normalized},
 };
 
+/// The bytes of the names of a backend's fields.
+const FIELD_BYTES: usize = 40;
+
 /// The parts of a cluster's objects that its entrances depend on.
 #[derive(Default)]
 pub struct Objects(BTreeMap<ObjectKey, Known>);
@@ -40,6 +43,8 @@ struct Known {
     selector: BTreeMap<String, String>,
     /// The Service for which this object has a ready endpoint.
     serves: Option<ObjectKey>,
+    /// The bytes that the owners and the selector add to an entrance.
+    bytes: usize,
 }
 
 impl Objects {
@@ -53,13 +58,15 @@ impl Objects {
     pub fn upsert(&mut self, live: Value) {
         let key = ObjectKey::of(&live);
         let selector = json::entries(&live["spec"]["selector"]);
-        let known = Known {
+        let mut known = Known {
             owners: owners(&live),
             route: key.kind.ends_with("Route").then(|| Route::of(&live)),
             selector: selector.map(|(name, it)| (name.clone(), json::unquoted(it))).collect(),
             serves: served_by(&live),
             named: (!names_of(&live).is_empty()).then(|| Box::new(live)),
+            bytes: 0,
         };
+        known.bytes = json_bytes(&known.owners) + json_bytes(&known.selector) + FIELD_BYTES;
         self.0.insert(key, known);
     }
 

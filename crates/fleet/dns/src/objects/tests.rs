@@ -86,8 +86,9 @@ fn gateway_has_the_backends_of_the_routes_that_it_has_accepted() {
 #[test]
 fn routes_of_one_namespace_do_not_push_a_shared_gateway_out() {
     let mut objects = Objects::default();
+    let names: Vec<_> = (0..50).map(|it| format!("n{it}.a.org")).collect();
     let mut gateway = json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",
-        "metadata": metadata("*.a.org"), "spec": {"listeners": [{"name": "http"}]}});
+        "metadata": metadata(&names.join(",")), "spec": {"listeners": [{"name": "http"}]}});
     gateway["metadata"]["namespace"] = "edge".into();
     objects.upsert(gateway);
     let route = |namespace: &str, services: Vec<String>| {
@@ -98,10 +99,10 @@ fn routes_of_one_namespace_do_not_push_a_shared_gateway_out() {
             "metadata": {"name": "web", "namespace": namespace},
             "spec": {"rules": [{"backendRefs": backends}]}, "status": {"parents": [parent]}})
     };
-    objects.upsert(route("ads", (0..30_000).map(|it| format!("s{it}")).collect()));
+    objects.upsert(route("ads", (0..1_000).map(|it| format!("s{it}")).collect()));
     objects.upsert(route("shop", vec!["web".to_owned()]));
     let report = objects.entrances();
-    let [entrance] = report.entries() else { panic!("the Gateway has one name") };
-    assert_eq!(entrance.backends.last().unwrap().service.namespace, "shop");
+    let has_shop = |it: &&Entrance| it.backends.last().unwrap().service.namespace == "shop";
+    assert_eq!(report.entries().iter().filter(has_shop).count(), 50);
     assert_eq!(report.cut(), &["ads".to_owned()].into());
 }

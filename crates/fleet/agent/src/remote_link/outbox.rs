@@ -10,7 +10,7 @@ use kogge_model::{ObjectKey, budget::json_bytes};
 
 use crate::link::{
     AgentEvent, Report,
-    bounds::{Bounded, MAX_EVENTS},
+    bounds::{Bounded, MAX_EVENTS, essentials},
 };
 
 /// Most reports in one post.
@@ -18,6 +18,10 @@ const MAX_BATCH: usize = 500;
 
 /// The bytes from which a report is large. A post of small ones ends when it has as many.
 const LARGE: usize = 384 << 10;
+
+/// After this many lost posts of a large state, its essentials travel with the small reports. The
+/// heartbeats would otherwise keep a cluster ready that is not.
+const MAX_LOST_STATES: usize = 2;
 
 /// Most waiting drift reports. Each is only an event. The number of objects limits the other kinds.
 const MAX_DRIFTS: usize = 1000;
@@ -46,6 +50,8 @@ pub(super) struct Outbox {
     /// The same for large reports, in the order of their turns.
     due_alone: VecDeque<Key>,
     was_last_large: bool,
+    /// The failed posts of a large state of the cluster, since the last failure of a small post.
+    lost_states: usize,
     drifts: usize,
 }
 
@@ -109,6 +115,12 @@ impl Outbox {
             return self.take_one(&key).into_iter().collect();
         }
         let mut batch = Vec::new();
+        if let Some(Report::Cluster(state)) = self.latest.get(&Key::Cluster)
+            && self.lost_states >= MAX_LOST_STATES
+        {
+            self.lost_states = 0;
+            batch.push(Report::Cluster(Box::new(essentials(state, LARGE))));
+        }
         let mut bytes = 0;
         while batch.len() < MAX_BATCH
             && bytes < LARGE
@@ -140,6 +152,11 @@ impl Outbox {
 
     /// Queues a batch again after its post failed. Reports that were added since are newer.
     pub fn put_back(&mut self, batch: Vec<Report>) {
+        match batch.first() {
+            _ if !self.was_last_large => self.lost_states = 0,
+            Some(Report::Cluster(_)) => self.lost_states += 1,
+            _ => {}
+        }
         for mut report in batch {
             let key = key(&report);
             let is_outdated = match &key {
@@ -201,6 +218,7 @@ fn add_events(early: Vec<AgentEvent>, report: &mut Report) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::link::ClusterState;
 
     fn web() -> ObjectKey {
         ObjectKey::new("apps", "Deployment", "shop", "web")
@@ -293,15 +311,18 @@ mod tests {
     #[test]
     fn large_report_that_never_arrives_blocks_no_other() {
         let mut outbox = Outbox::default();
-        let allocated = [("example.com/a".to_owned(), "1".repeat(LARGE))].into();
-        let state = crate::link::ClusterState { allocated, ..Default::default() };
+        let allocatable = [("example.com/a".to_owned(), "1".repeat(LARGE))].into();
+        let state = ClusterState { allocatable, ready: Some(Ok(())), ..ClusterState::default() };
         outbox.put(Report::Cluster(Box::new(state)).into());
-        for generation in 1..4 {
+        for generation in 1..3 {
             outbox.put(status(generation).into());
             assert_eq!(outbox.take(), [status(generation)]);
             let large = outbox.take();
             assert!(matches!(large[..], [Report::Cluster(_)]));
             outbox.put_back(large);
         }
+        let (batch, body) = outbox.post().unwrap();
+        assert!(matches!(&batch[..], [Report::Cluster(it)] if it.ready == Some(Ok(()))));
+        assert!(body.len() < LARGE);
     }
 }

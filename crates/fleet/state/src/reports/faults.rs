@@ -17,7 +17,8 @@ impl ClusterFaults {
     pub fn take_from(&mut self, cluster: &str, state: &mut ClusterState) -> Vec<ObjectKey> {
         let faults = std::mem::take(&mut state.faults);
         // An agent that has just started has not listed its pods and workloads yet.
-        if state.free_capacity.is_none() || state.owned.is_none() {
+        let has_listed_pods = state.free_capacity.is_some() || state.cuts.lacks_capacity;
+        if !has_listed_pods || state.owned.is_none() {
             return Vec::new();
         }
         let after: BTreeMap<_, _> = faults.into_iter().map(|it| (it.key, it.fault)).collect();

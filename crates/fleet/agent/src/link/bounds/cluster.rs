@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, mem};
 
 use kogge_api::{fleet::AgentSummary, nodes::MAX_WORKLOADS};
 use kogge_model::{
-    budget::{Limit, Within},
+    ResourceName,
+    budget::{ALL_SHARES, Limit, Within},
     terminal::printable,
 };
 use serde::{Deserialize, Serialize};
@@ -54,9 +55,9 @@ pub(super) fn bound(mut state: ClusterState) -> ClusterState {
         cuts,
         other_autoscalers,
         agent,
+        allocatable,
+        allocated,
         api_enablements: _,
-        allocatable: _,
-        allocated: _,
         free_capacity: _,
         exported: _,
         paused: _,
@@ -76,6 +77,9 @@ pub(super) fn bound(mut state: ClusterState) -> ClusterState {
         unready.message = message(mem::take(&mut unready.message));
     }
     agent.iter_mut().for_each(bound_agent);
+    // A pod may request any name. Only the resources of nodes mean something to the hub.
+    let is_standard = |name: &str| !matches!(ResourceName::of(name), ResourceName::Other(_));
+    allocated.retain(|name, _| allocatable.contains_key(name) || is_standard(name));
     other_autoscalers.truncate(MAX_OTHER_AUTOSCALERS);
     for name in other_autoscalers {
         *name = short_name(printable(name));
@@ -92,7 +96,7 @@ pub(super) fn bound(mut state: ClusterState) -> ClusterState {
     }
     share(faults, &mut cuts.faults, FAULTS, |it| &it.key.namespace);
     share(quotas, &mut cuts.quotas, QUOTAS, |it| &it.namespace);
-    shed(state)
+    shed(state, LARGEST_REPORT)
 }
 
 fn share<T: Serialize>(
@@ -106,25 +110,33 @@ fn share<T: Serialize>(
     *list = kept.into_entries();
 }
 
+/// The state with its readiness and little else, for a link that does not deliver the whole.
+pub(crate) fn essentials(state: &ClusterState, limit: usize) -> ClusterState {
+    let all: BTreeSet<String> = [ALL_SHARES.to_owned()].into();
+    let cuts = Cuts { faults: all.clone(), quotas: all.clone(), workloads: all, ..state.cuts };
+    let lists = ClusterState {
+        faults: Vec::new(),
+        quotas: Vec::new(),
+        workloads: None,
+        cuts,
+        ..state.clone()
+    };
+    shed(lists, limit)
+}
+
 /// Leaves out the lists that no namespace fills, until the state fits. The most important go last.
-fn shed(mut state: ClusterState) -> ClusterState {
-    let steps: [fn(&mut ClusterState); 3] = [
-        |it| it.free_capacity = None,
-        |it| {
-            it.allocated.clear();
-            it.exported.services.clear();
-        },
-        |it| {
-            it.allocatable.clear();
-            it.api_enablements = kogge_model::Interned::default();
-        },
-    ];
-    for step in steps {
-        if fits(&state, LARGEST_REPORT) {
-            break;
-        }
-        step(&mut state);
+fn shed(mut state: ClusterState, limit: usize) -> ClusterState {
+    if !fits(&state, limit) {
         state.cuts.lacks_capacity = true;
+        state.free_capacity = None;
+    }
+    if state.cuts.lacks_capacity && !fits(&state, limit) {
+        state.allocatable.clear();
+        state.allocated.clear();
+        state.exported.services.clear();
+    }
+    if state.cuts.lacks_capacity && !fits(&state, limit) {
+        state.api_enablements = kogge_model::Interned::default();
     }
     state
 }

@@ -20,6 +20,7 @@ use kogge_sync::{services::ServicesReport, status::compact};
 use serde_json::Value;
 
 pub use self::cluster::Cuts;
+pub(crate) use self::cluster::essentials;
 use super::{Drift, Outcome, Report};
 
 /// The largest report in bytes: the state of a cluster with thousands of nodes.

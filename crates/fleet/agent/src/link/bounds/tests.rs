@@ -26,6 +26,16 @@ fn namespace_with_too_many_quotas_hides_no_other_one() {
 }
 
 #[test]
+fn resources_that_only_pods_name_are_left_out() {
+    let amounts =
+        |names: &[&str]| names.iter().map(|it| ((*it).to_owned(), "1".to_owned())).collect();
+    let allocated = amounts(&["cpu", "nvidia.com/gpu", "example.com/invented"]);
+    let allocatable = amounts(&["nvidia.com/gpu"]);
+    let state = cluster::bound(ClusterState { allocatable, allocated, ..ClusterState::default() });
+    assert_eq!(state.allocated, amounts(&["cpu", "nvidia.com/gpu"]));
+}
+
+#[test]
 fn namespace_with_too_many_notices_hides_no_other_one() {
     let notice = |namespace: &str| Notice {
         key: ObjectKey::new("", "Secret", namespace, "a"),
@@ -46,7 +56,7 @@ fn hub_takes_each_bounded_report() {
     let namespaces: serde_json::Map<_, _> =
         (0..140_000).map(|it| (format!("{it:063}"), json!({}))).collect();
     let mut state = json!(ClusterState { ready: Some(Ok(())), ..ClusterState::default() });
-    state["allocated"] = json!({"example.com/a": long});
+    state["allocatable"] = json!({"example.com/a": long});
     for report in [
         json!({"Applied": {"key": key, "hash": "", "generation": 0, "outcome": {"Failed": long}}}),
         json!({"Status": {"key": key, "generation": 0, "status": {"log": long}}}),

@@ -7,7 +7,10 @@ use std::{
 
 use kogge_model::well_known::UNREACHABLE_TAINT;
 
-use crate::trust::Trust;
+use crate::{
+    reserved::Reserved,
+    trust::{Accepted, Exclusion, Requester, Trust},
+};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
@@ -50,6 +53,17 @@ impl Taint {
 }
 
 impl Cluster {
+    pub fn accepted(&self) -> Option<Accepted<'_>> {
+        self.trust.is_accepted().then_some(Accepted(&self.name))
+    }
+
+    /// The reason why the cluster does not count for an object of a policy in this namespace, or of a
+    /// cluster-wide one. The policies of the fleet's reserved namespaces select nothing anyway.
+    pub fn exclusion(&self, namespace: Option<&str>) -> Option<Exclusion> {
+        let requester = namespace.map_or(Requester::Fleet, Requester::Placed);
+        self.trust.exclusion(requester, &Reserved::default(), self.forbidden_by.as_deref())
+    }
+
     /// Whether it has a `NoExecute` taint.
     pub fn evicts(&self) -> bool {
         self.taints.iter().any(Taint::evicts)

@@ -8,11 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::hub_annotations::ADOPTED;
 
-use crate::{
-    Cluster,
-    reserved::{self, Reserved, is_system},
-    tenants::Limits,
-};
+use crate::reserved::{self, Reserved, is_system};
 
 /// The facts of one cluster. The default excludes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,6 +24,10 @@ impl Trust {
             is_unaccepted: annotations.contains_key(ADOPTED),
             reserved: reserved::on_cluster(annotations),
         }
+    }
+
+    pub fn is_accepted(&self) -> bool {
+        !self.is_unaccepted
     }
 
     #[must_use]
@@ -81,7 +81,7 @@ impl Exclusion {
 
 /// The proof that a cluster is accepted. The hub gives out its names and exports only for one.
 #[derive(Clone, Copy, Debug)]
-pub struct Accepted<'a>(&'a str);
+pub struct Accepted<'a>(pub(crate) &'a str);
 
 impl Accepted<'_> {
     pub fn name(&self) -> &str {
@@ -89,40 +89,30 @@ impl Accepted<'_> {
     }
 }
 
-impl Cluster {
-    pub fn accepted(&self) -> Option<Accepted<'_>> {
-        (!self.trust.is_unaccepted).then_some(Accepted(&self.name))
+impl Trust {
+    /// `None` if the cluster counts for the requester. `forbidden_by` is a TenantPolicy of the requester
+    /// that does not allow the cluster.
+    pub fn exclusion(
+        &self,
+        requester: Requester<'_>,
+        fleet: &Reserved,
+        forbidden_by: Option<&str>,
+    ) -> Option<Exclusion> {
+        let here = |namespace: &str| self.reserved.contains(namespace);
+        let reserved = match requester {
+            Requester::Fleet => None,
+            Requester::Placed(it) => here(it).then_some(it),
+            Requester::Namespace(it) => (here(it) || fleet.has(it)).then_some(it),
+            Requester::Cluster(it) => (here(it) || fleet.has(it) || is_system(it)).then_some(it),
+        };
+        if let Some(namespace) = reserved {
+            return Some(Exclusion::Reserved(namespace.to_owned()));
+        }
+        if let Some(policy) = forbidden_by {
+            return Some(Exclusion::Forbidden(policy.to_owned()));
+        }
+        self.is_unaccepted.then_some(Exclusion::NotAccepted)
     }
-
-    /// The answer for an object of a policy in this namespace, or of a cluster-wide one. The policies of
-    /// the fleet's reserved namespaces select nothing, and `forbidden_by` has the tenant's limits.
-    pub fn exclusion(&self, namespace: Option<&str>) -> Option<Exclusion> {
-        let requester = namespace.map_or(Requester::Fleet, Requester::Placed);
-        exclusion(self, requester, &Reserved::default(), &Limits::default())
-    }
-}
-
-/// `None` if the cluster counts for the requester.
-pub fn exclusion(
-    cluster: &Cluster,
-    requester: Requester<'_>,
-    fleet: &Reserved,
-    limits: &Limits,
-) -> Option<Exclusion> {
-    let here = |namespace: &str| cluster.trust.reserved.contains(namespace);
-    let reserved = match requester {
-        Requester::Fleet => None,
-        Requester::Placed(it) => here(it).then_some(it),
-        Requester::Namespace(it) => (here(it) || fleet.has(it)).then_some(it),
-        Requester::Cluster(it) => (here(it) || fleet.has(it) || is_system(it)).then_some(it),
-    };
-    if let Some(namespace) = reserved {
-        return Some(Exclusion::Reserved(namespace.to_owned()));
-    }
-    if let Some(policy) = cluster.forbidden_by.as_deref().or_else(|| limits.forbidding(cluster)) {
-        return Some(Exclusion::Forbidden(policy.to_owned()));
-    }
-    cluster.trust.is_unaccepted.then_some(Exclusion::NotAccepted)
 }
 
 #[cfg(test)]
@@ -131,11 +121,11 @@ mod tests {
 
     #[test]
     fn less_trusted_requester_is_kept_out_of_more_namespaces() {
-        let cluster = Cluster { trust: Trust::default().reserving("vault"), ..Cluster::default() };
+        let trust = Trust::default().reserving("vault");
         let fleet = Reserved::new(vec!["velero".to_owned()]);
         let all = ["shop", "vault", "velero", "kube-system", "kogge-system"];
         let closed = |requester: fn(&'static str) -> Requester<'static>| {
-            all.map(|it| exclusion(&cluster, requester(it), &fleet, &Limits::default()).is_some())
+            all.map(|it| trust.exclusion(requester(it), &fleet, None).is_some())
         };
         assert_eq!(closed(|_| Requester::Fleet), [false; 5]);
         assert_eq!(closed(Requester::Placed), [false, true, false, false, false]);
@@ -146,8 +136,8 @@ mod tests {
     #[test]
     fn adopted_cluster_counts_for_nobody() {
         let trust = Trust::of(&[(ADOPTED.to_owned(), "today".to_owned())].into());
-        let cluster = Cluster { trust: trust.without_reservations(), ..Cluster::default() };
-        assert_eq!(cluster.exclusion(None), Some(Exclusion::NotAccepted));
-        assert!(cluster.accepted().is_none());
+        let answer =
+            trust.without_reservations().exclusion(Requester::Fleet, &Reserved::default(), None);
+        assert_eq!(answer, Some(Exclusion::NotAccepted));
     }
 }

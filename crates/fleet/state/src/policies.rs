@@ -18,7 +18,7 @@ use kogge_placement::{
     reserved::{PolicyRights, Reserved},
     select::system::{self, SYSTEM_OBJECTS},
     tenants::Limits,
-    trust::{self, Exclusion, Requester},
+    trust::{Exclusion, Requester},
 };
 use kogge_view::SMALL_FLEET;
 use serde::Deserialize as _;
@@ -164,7 +164,7 @@ impl Policies {
         requester: Requester<'_>,
         limits: &Limits,
     ) -> Option<Exclusion> {
-        trust::exclusion(cluster, requester, &locks::read(&self.reserved), limits)
+        cluster.trust.exclusion(requester, &locks::read(&self.reserved), limits.forbidding(cluster))
     }
 
     fn read_overrides(&self, cache: &Cache) {

@@ -30,6 +30,7 @@ use kogge_model::{
     well_known::{DEFINITION_GROUP, MANAGED_LABEL, WRITTEN_AS},
 };
 use kogge_owners::kinds::DEFINITION;
+use kogge_placement::trust::Trust;
 use kogge_state::{context::Shared, kinds::is_cluster, writes::ignore_not_found};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -134,11 +135,14 @@ impl LearntController {
     /// Reads only the groups that start with `prefix`.
     fn offered(&self, cluster: &Cluster, prefix: &str) -> Vec<String> {
         let is_asked = cluster.metadata.annotations.get(LEARN_KINDS).is_none_or(|it| it != "false");
+        // In a recovery all clusters may be adopted ones, and the objects of their kinds must come back.
+        let counts =
+            Trust::of(&cluster.metadata.annotations).is_accepted() || self.hub.recovery.is_active();
         let apis = cluster
             .status
             .api_enablements
             .iter()
-            .filter(|it| is_asked && it.group_version.starts_with(prefix));
+            .filter(|it| is_asked && counts && it.group_version.starts_with(prefix));
         let groups =
             apis.map(|it| (group_of(&it.group_version), &it.resources)).filter(|(group, _)| {
                 let is_own = self.own_groups.contains(group)

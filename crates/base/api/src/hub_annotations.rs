@@ -1,14 +1,18 @@
 //! The annotations that only the hub may write, since its controllers trust them.
 //!
-//! [`ALL`] is the one table of them. Admission refuses a user's write that sets or changes one, an
-//! instance gets none from its parent or from Git, and a restore removes them from a cluster's backup.
-//! The hub's own backups keep them, because they are its state.
+//! [`ALL`] is the one table of them. Admission refuses a user's write that sets or changes one. It
+//! cannot do that where the hub copies a user's annotations into an object that it writes under its own
+//! name, so each such copy passes [`may_copy`]. The hub's own backups keep them, because they are its state.
 
-use kogge_model::object;
+use kogge_model::{
+    object,
+    well_known::{ALLOW_OVERWRITE, ENFORCE_ON_HUB, RESERVED, SHARE_WITH_CLUSTERS},
+};
 use serde_json::Value;
 
-use crate::flux::{
-    BOOTSTRAP_FOUND, INSTANCE_HOME, INSTANCE_OF, INSTANCE_PRESERVED, INSTANCE_STAGE,
+use crate::{
+    flux::{BOOTSTRAP_FOUND, INSTANCE_HOME, INSTANCE_OF, INSTANCE_PRESERVED, INSTANCE_STAGE},
+    tenant::EXEMPT,
 };
 
 /// The time at which the hub has adopted a Cluster.
@@ -48,6 +52,15 @@ pub const ALL: [&str; 14] = [
     STOPPED_AT,
     USED_BY,
 ];
+
+/// The annotations with which an administrator gives rights.
+pub const GRANTS: [&str; 5] =
+    [ALLOW_OVERWRITE, ENFORCE_ON_HUB, EXEMPT, RESERVED, SHARE_WITH_CLUSTERS];
+
+/// Whether the hub may copy an annotation from a spec, from Git or from a backup into its own write.
+pub fn may_copy(name: &str) -> bool {
+    !ALL.contains(&name) && !GRANTS.contains(&name)
+}
 
 /// The first annotation of the table that a write adds or changes. A removal does not count, since
 /// `kubectl replace` sends none of them, and the manual removes some to end a hold.

@@ -55,7 +55,7 @@ pub fn for_cluster(
     let metadata = &mut object["metadata"];
     rename(metadata, cluster);
     map(metadata, "labels").insert(CLUSTER_LABEL.to_owned(), cluster.into());
-    map(metadata, "annotations").retain(|name, _| !hub_annotations::ALL.contains(&&**name));
+    map(metadata, "annotations").retain(|name, _| hub_annotations::may_copy(name));
     map(metadata, "annotations").insert(INSTANCE_HOME.to_owned(), home.into());
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use kogge_api::hub_annotations::INSTANCE_HASH as HASH;
 use kogge_api::{
     condition,
     flux::{INSTANCE_OF, INSTANCE_STAGE},
+    hub_annotations::{GRANTS, INSTANCE_HASH as HASH},
 };
 use kogge_client::{Apply, Error, Fault};
 use kogge_flux_core::{
@@ -77,6 +77,8 @@ impl Parents {
         };
         it["spec"]["suspend"] = parent.spec.suspend.into();
         variables::substitute_all(&mut it["spec"], cluster)?;
+        // Admission has checked the author of the parent's own grants, but not those that overrides add.
+        let grants = GRANTS.map(|name| Some((name, object::annotation(&it, name)?.to_owned())));
         let mut it = manifest::overridden(it, &overrides, cluster, namespace)?;
         if it["spec"]["suspend"] != true {
             // The field then belongs to a user who suspends one instance.
@@ -85,6 +87,9 @@ impl Parents {
         manifest::for_cluster(&mut it, &cluster.name, namespace, |key| {
             targets.is_own(key, &cluster.name)
         });
+        for (grant, value) in grants.into_iter().flatten() {
+            it["metadata"]["annotations"][grant] = value.into();
+        }
         it["metadata"]["annotations"][INSTANCE_OF] = name.as_str().into();
         let stored = self.hub.cache.get(&ObjectKey::of(&it)).filter(|it| it.mentions(FOUND));
         if let Some(settings) = stored.and_then(|it| Settings::recorded(&it.unmanaged())) {

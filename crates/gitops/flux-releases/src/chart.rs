@@ -3,7 +3,8 @@
 
 use kogge_api::{
     Awaited, Condition, Message, condition, find_condition,
-    flux::{Artifact, ChartTemplate, HelmChart, HelmRelease, INSTANCE_HOME, INSTANCE_OF, Instance},
+    flux::{Artifact, ChartTemplate, HelmChart, HelmRelease, Instance},
+    hub_annotations,
     placing::origin,
     reason,
 };
@@ -320,8 +321,7 @@ pub fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
     let template = release.spec.chart.as_ref()?;
     let mut metadata = template.metadata.clone();
     metadata.labels.extend(origin_labels(release));
-    // With these marks the HelmChart would be an instance, with a home of its author's choice.
-    metadata.annotations.retain(|name, _| ![INSTANCE_HOME, INSTANCE_OF].contains(&name.as_str()));
+    metadata.annotations.retain(|name, _| hub_annotations::may_copy(name));
     Some(
         json!({"apiVersion": source::API_VERSION, "kind": HELM_CHART, "spec": chart_spec(release, template),
         "metadata": {"name": key.name, "namespace": key.namespace,

@@ -1,9 +1,12 @@
 //! The periods of a location, and the Backups that follow from its files. Pure.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kogge_api::{
-    reason,
+    hub_annotations, reason,
     velero::{API_VERSION, BACKUP, CRON, VELERO_NAME},
 };
 use kogge_backup::{Backup, GoDuration, Location, data::SavedClaim, names};
@@ -157,7 +160,8 @@ fn from_marker(
         backup.metadata.annotations.insert(names::FOREIGN.to_owned(), "true".to_owned());
     }
     let mut labels = backup.metadata.labels;
-    let annotations = backup.metadata.annotations;
+    let mut annotations = backup.metadata.annotations;
+    annotations.retain(|name, _| hub_annotations::may_copy(name));
     labels.insert(names::STORAGE_LOCATION_LABEL.to_owned(), names::label_value(location));
     let mut spec = marker["spec"].as_object().cloned().unwrap_or_default();
     spec.insert("storageLocation".to_owned(), location.into());

@@ -90,6 +90,7 @@ impl Schedule {
         metadata.labels.insert(names::SCHEDULE_NAME_LABEL.into(), names::label_value(self.name()));
         metadata.annotations.clone_from(&self.metadata.annotations);
         metadata.annotations.remove(well_known::LAST_APPLIED);
+        metadata.annotations.retain(|name, _| kogge_api::hub_annotations::may_copy(name));
         backup
     }
 }

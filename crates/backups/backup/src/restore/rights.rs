@@ -1,27 +1,19 @@
 //! Keeps the backup of a cluster from giving rights on the hub. The users of a cluster can write any
 //! mark there, and its roles were never meant for the fleet.
 
-use kogge_api::{hub_annotations, tenant::EXEMPT};
+use kogge_api::hub_annotations;
 use kogge_model::{
     object::{self, namespace},
-    well_known::{
-        ALLOW_OVERWRITE, ENFORCE_ON_HUB, RBAC_GROUP, RESERVED, SHARE_WITH_CLUSTERS,
-        SYSTEM_NAMESPACE,
-    },
+    well_known::{RBAC_GROUP, SYSTEM_NAMESPACE},
 };
 use serde_json::Value;
 
-use crate::{
-    json::remove,
-    resources::{BINDINGS, CLUSTER_ROLES},
-};
-
-/// The annotations with which an administrator gives rights.
-const GRANTS: [&str; 5] = [ALLOW_OVERWRITE, ENFORCE_ON_HUB, EXEMPT, RESERVED, SHARE_WITH_CLUSTERS];
+use crate::resources::{BINDINGS, CLUSTER_ROLES};
 
 pub(super) fn remove_marks(object: &mut Value) {
-    remove(object, "/metadata/annotations", &GRANTS);
-    remove(object, "/metadata/annotations", &hub_annotations::ALL);
+    if let Some(Value::Object(all)) = object.pointer_mut("/metadata/annotations") {
+        all.retain(|name, _| hub_annotations::may_copy(name));
+    }
 }
 
 /// Whether an object would give rights in the whole fleet, or configure it. Flux's objects in a
@@ -49,7 +41,7 @@ mod tests {
 
     #[test]
     fn backup_of_a_cluster_brings_none_of_the_hubs_annotations() {
-        for name in hub_annotations::ALL {
+        for name in hub_annotations::ALL.into_iter().chain(hub_annotations::GRANTS) {
             let mut object = json!({"metadata": {"annotations": {name: "a", "own": "b"}}});
             remove_marks(&mut object);
             assert_eq!(object["metadata"]["annotations"], json!({"own": "b"}));

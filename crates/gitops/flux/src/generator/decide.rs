@@ -9,6 +9,7 @@ use kogge_api::{
         Artifact, ArtifactGenerator, ArtifactGeneratorStatus, ExternalArtifactStatus,
         GeneratedArtifact,
     },
+    hub_annotations,
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT},
     reason, set_condition, whole_seconds,
 };
@@ -119,6 +120,7 @@ pub(super) fn artifact_object(generator: &ArtifactGenerator, output: &Output) ->
     let owner = &generator.metadata;
     let api_version = ARTIFACT_GENERATOR.api_version();
     let mut common = generator.spec.common_metadata.clone().unwrap_or_default();
+    common.annotations.retain(|name, _| hub_annotations::may_copy(name));
     common.labels.extend(output.labels.clone());
     common.labels.insert("app.kubernetes.io/managed-by".to_owned(), "source-watcher".to_owned());
     common.labels.insert(GENERATOR_LABEL.to_owned(), owner.uid.clone());

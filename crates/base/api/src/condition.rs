@@ -41,6 +41,10 @@ pub const FULLY_APPLIED: &str = "FullyApplied";
 pub const FAILOVER: &str = "Failover";
 pub const POD_FAILURE: &str = "PodFailure";
 
+// Variants of sources.
+/// False while the hub cannot pass a change of the origin on. Otherwise it is absent.
+pub const FOLLOWS_ORIGIN: &str = "FollowsOrigin";
+
 // BackupStorageLocations.
 /// The hub has a Backup for each backup in the location.
 pub const LISTED: &str = "Listed";

@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use kogge_api::{
+    Condition,
+    condition::FOLLOWS_ORIGIN,
     hub_annotations::ORIGIN_HASH,
     kind::{ARTIFACT_GENERATOR, HELM_RELEASE, KUSTOMIZATION},
+    set_condition,
 };
-use kogge_client::Error;
+use kogge_client::{Error, Fault};
 use kogge_engine::{
     cache::{Cache, Changed},
     runner::{Controller, Requeue},
@@ -24,6 +27,8 @@ use crate::departed;
 
 /// The time for a new variant to get a reader, and between two searches for one.
 const UNUSED: Duration = Duration::from_mins(10);
+/// A change of a rule of admission triggers nothing, so a refused update is repeated.
+const RETRY: Duration = Duration::from_secs(30);
 
 /// Creates or updates a variant, unless its origin is missing.
 pub async fn ensure(hub: &Context, variant: &Variant) -> Result<(), Error> {
@@ -75,14 +80,45 @@ impl VariantController {
             || readers.any(|(_, it)| it.mentions(&key.name))
             || !hub.fleet.staged_artifacts(key).is_empty()
     }
+
+    /// Sets or removes the condition about a refused update.
+    async fn report(&self, variant: &Variant, refusal: Option<&str>) -> Result<(), Error> {
+        let hub = &self.0;
+        let key = variant.key();
+        let Some(stored) = hub.cache.value(&key) else { return Ok(()) };
+        let before: Vec<Condition> =
+            serde_json::from_value(stored["status"]["conditions"].clone()).unwrap_or_default();
+        let mut conditions = before.clone();
+        if let Some(why) = refusal {
+            let message = format!("this copy lacks the last change of {}: {why}", variant.origin);
+            let refused = Condition::new(FOLLOWS_ORIGIN, false, "UpdateRefused", message);
+            set_condition(&mut conditions, refused, (hub.now)());
+        } else {
+            conditions.retain(|it| it.kind != FOLLOWS_ORIGIN);
+        }
+        if conditions == before {
+            return Ok(());
+        }
+        // The source's own controller writes the other conditions.
+        let patch = json!({"metadata": {"resourceVersion": object::resource_version(&stored)},
+            "status": {"conditions": conditions}});
+        let resource = hub.resource(source::API_VERSION, &key.kind).await?;
+        let merge = hub.client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch);
+        merge.await.map(drop)
+    }
 }
 
 impl Controller for VariantController {
     const NAME: &'static str = "source-variants";
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
-        if change.key.group != source::GROUP || change.is_status_only() {
+        if change.key.group != source::GROUP {
             return Vec::new();
+        }
+        if change.is_status_only() {
+            // A fetch writes the conditions that it has read at its start.
+            let is_variant = change.object.as_ref().is_some_and(|it| it.mentions(VARIANT));
+            return Vec::from_iter(is_variant.then(|| change.key.clone()));
         }
         // The name of a variant starts with that of its origin.
         let alike = self.0.cache.with_prefix(&change.key, |_| true);
@@ -104,6 +140,16 @@ impl Controller for VariantController {
         if !stays {
             return departed::delete(hub, key, false).await.map(|()| None);
         }
-        ensure(hub, &variant).await.map(|()| Some(UNUSED))
+        let refusal = match ensure(hub, &variant).await {
+            Ok(()) => None,
+            // A webhook that is down gives an error of the server.
+            Err(Error {
+                fault: Fault::Invalid(why) | Fault::Forbidden(why) | Fault::Server(why),
+                ..
+            }) => Some(why),
+            Err(error) => return Err(error),
+        };
+        self.report(&variant, refusal.as_deref()).await?;
+        Ok(Some(if refusal.is_some() { RETRY } else { UNUSED }))
     }
 }

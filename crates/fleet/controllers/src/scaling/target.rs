@@ -62,6 +62,12 @@ impl<'a> Target<'a> {
         self.hub.events.record(Event::about(autoscaler, false, REASON, message));
     }
 
+    /// Records as an event of the autoscaler why a change has to wait.
+    pub fn record_retry(&self, autoscaler: &Value, error: &Error) {
+        let message = self.explain(error);
+        self.hub.events.record(Event::about(autoscaler, true, "FailedUpdateScale", message));
+    }
+
     fn explain(&self, error: &Error) -> String {
         if error.is_not_found() {
             return format!("{} {} has no scale subresource", self.key.kind, self.key.name);

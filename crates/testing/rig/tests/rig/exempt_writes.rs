@@ -133,3 +133,103 @@ fn preview_takes_only_real_approvals() {
         preview(&format!("kogge.dev/{other}")).fails("is no approval of a Kustomization");
     }
 }
+
+#[test]
+fn spec_cannot_give_a_written_object_the_hubs_annotations_or_a_grant() {
+    let forged = "annotations: {own: kept, kogge.dev/source-variant: a, kogge.dev/adopted: a, \
+        kogge.dev/tenant-exempt: 'true', kogge.dev/share-with-clusters: '*'}";
+    let child = "{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {name: child, \
+        namespace: kogge-system}, spec: {url: 'file:///in-git', interval: 1m, suspend: true}}";
+    let shop = Shop::with(&[("app", child.to_owned())]);
+    shop.add("app", &format!("commonMetadata: {{{forged}}}"));
+    shop.hub.apply(format!(
+        "{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: chart, namespace: kogge-system}}, \
+         spec: {{interval: 1m, chart: {{metadata: {{{forged}}}, \
+         spec: {{chart: app, sourceRef: {{kind: GitRepository, name: shop}}}}}}}}}}"
+    ));
+    shop.hub.apply(format!(
+        "{{apiVersion: source.extensions.fluxcd.io/v1beta1, kind: ArtifactGenerator, \
+         metadata: {{name: app, namespace: kogge-system}}, spec: {{commonMetadata: {{{forged}}}, \
+         sources: [{{alias: git, kind: GitRepository, name: shop}}], \
+         artifacts: [{{name: app, copy: [{{from: '@git/app/**', to: '@artifact/'}}]}}]}}}}"
+    ));
+    shop.rig.pass_seconds(10);
+    for object in
+        ["helmchart kogge-system-chart", "externalartifact app", "gitrepository child.member1"]
+    {
+        let got =
+            shop.hub.get(format!("{object} -n kogge-system -o jsonpath={{.metadata.annotations}}"));
+        let has = |name: &&str| got.contains(name);
+        let names = ["kept", "source-variant", "adopted", "tenant-exempt", "share-with-clusters"];
+        assert_eq!(names.into_iter().filter(has).collect::<Vec<_>>(), ["kept"], "{object}");
+    }
+}
+
+#[test]
+fn copy_of_a_source_reports_a_refused_update() {
+    let source = "{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {name: shop, \
+        namespace: kogge-system}, spec: {url: 'file:///in-git', interval: 1m, ref: {branch: next}}}\n";
+    let root = source.to_owned() + &kustomization("root", "shop", "root", "");
+    let shop = Shop::with(&[("root", root.clone())]);
+    shop.repository.propose(&[("root/all.yaml", root + &config_map("default", "next", 1))]);
+    shop.add("root", "");
+    shop.hub.apply(rule("gitrepositories", "object.spec.?ref.?branch.orValue('') != 'next'"));
+    shop.hub.patch("gitrepository shop -n kogge-system", json!({"spec": {"interval": "11s"}}));
+    let conditions = "gitrepositories -n kogge-system -o jsonpath={.items[*].status.conditions}";
+    shop.rig.pass_seconds(40);
+    assert!(shop.hub.get(conditions).contains("against the rule"));
+
+    shop.hub.delete("validatingadmissionpolicybinding rule");
+    shop.rig.pass_seconds(40);
+    assert!(!shop.hub.get(conditions).contains("FollowsOrigin"));
+    let intervals = "gitrepositories -n kogge-system -o jsonpath={.items[*].spec.interval}";
+    assert_eq!(shop.hub.get(intervals), "11s 11s");
+}
+
+/// A marked webhook for one resource, whose Service does not exist.
+fn dead_webhook(resource: &str) -> serde_json::Value {
+    json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
+        "metadata": {"name": "dead", "annotations":
+            {"kogge.dev/enforce-on-hub": "true", "kogge.dev/webhook-cluster": "member1"}},
+        "webhooks": [{"name": "dead.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+            "failurePolicy": "Fail", "clientConfig": {"service": {"namespace": "default", "name": "dead"}},
+            "rules": [{"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["UPDATE"],
+                "resources": [resource]}]}]})
+}
+
+#[test]
+fn only_rules_for_the_scale_stop_an_autoscaler_and_its_condition_names_them() {
+    let rig = Rig::up(1);
+    let hub = rig.hub();
+    hub.apply(
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: default}, spec: {replicas: 1, \
+         selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}, \
+         spec: {containers: [{name: web, image: web}]}}}}\n---\n\
+         {apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy, metadata: {name: web, namespace: default}, \
+         spec: {resourceSelectors: [{apiVersion: apps/v1, kind: Deployment}], placement: {}}}",
+    );
+    rig.cluster("member1").shows("get deployments", "web");
+    let raise = |least: u32| {
+        hub.apply(format!(
+            "{{apiVersion: autoscaling.karmada.io/v1alpha1, kind: FederatedHPA, metadata: {{name: web, namespace: default}}, \
+             spec: {{scaleTargetRef: {{apiVersion: apps/v1, kind: Deployment, name: web}}, \
+             minReplicas: {least}, maxReplicas: 9}}}}"
+        ));
+        rig.pass_seconds(45);
+        hub.get("deployment web -o jsonpath={.spec.replicas}")
+    };
+    let conditions = "get federatedhpa web -o jsonpath={.status.conditions}";
+    hub.apply(rule("deployments", "false"));
+    hub.apply(dead_webhook("deployments"));
+    assert_eq!(raise(2), "2");
+
+    hub.apply(rule("deployments/scale", "false"));
+    assert_eq!(raise(3), "2");
+    hub.shows(conditions, "against the rule");
+
+    hub.delete("validatingadmissionpolicybinding rule");
+    hub.apply(dead_webhook("deployments/scale"));
+    let before = hub.get("deployment web -o jsonpath={.spec.replicas}");
+    assert_eq!(raise(4), before);
+    hub.shows(conditions, "failed calling webhook");
+}

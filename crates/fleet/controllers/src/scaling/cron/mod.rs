@@ -39,7 +39,9 @@ impl CronController {
             Ok(target) => target,
             Err(why) => return Ok(Some(why)),
         };
-        let result = target.patch(&json!({"spec": change.spec})).await?;
+        // A rule fires once, so a fault that may pass is retried, and is no failed execution.
+        let result = target.patch(&json!({"spec": change.spec})).await;
+        let result = result.inspect_err(|error| target.record_retry(stored, error))?;
         Ok(result.map(|()| target.record_rescale(stored, change.message)).err())
     }
 }

@@ -189,7 +189,11 @@ async fn apply(
     let Some(reason) = &plan.rescale else { return Ok(()) };
     let replicas = plan.status.desired_replicas;
     let patch = json!({"metadata": {"resourceVersion": version}, "spec": {"replicas": replicas}});
-    let result = target.patch(&patch).await?;
+    let result = match target.patch(&patch).await {
+        // The next round tries again, so the condition can name a webhook that is down.
+        Err(error) if !error.is_conflict() => Err(error.fault.to_string()),
+        result => result?,
+    };
     if result.is_ok() {
         target.record_rescale(stored, format!("set replicas to {replicas}, since {reason}"));
     }

@@ -31,7 +31,7 @@ pub use self::{
     key::generate_key,
     layout::File,
     location::Location,
-    read::{Entry, Limits, Objects, Stored, Verification, read_restore_file},
+    read::{Entry, Limits, Meter, Objects, Stored, Verification, read_restore_file},
     settings::{KEY_SECRET, Secrets},
     store::Chunks,
     write::{Item, Writer},

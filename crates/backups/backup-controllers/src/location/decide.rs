@@ -71,8 +71,18 @@ pub(super) struct Listing {
     pub present: BTreeSet<String>,
     /// The complete backups that have no Backup.
     pub markers: Vec<Marker>,
-    /// The clusters that may have further backups.
+    pub gaps: Gaps,
+}
+
+/// The places that may have further backups.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Gaps {
+    /// The clusters that are over a limit.
     pub cut: BTreeSet<String>,
+    /// The clusters with a folder or a backup that the hub could not read, each with its first error.
+    pub unreadable: BTreeMap<String, String>,
+    /// The error of the list of folders. The hub has then read only those of the clusters that it has.
+    pub top: Option<String>,
 }
 
 /// The name of a backup on the hub, and its velero-backup.json or why that is unreadable.

@@ -2,6 +2,8 @@
 //!
 //! A cluster writes its own folder, so each one has a share. The Backups that the hub has count first,
 //! since a limit must delete none. New ones follow, the newest first.
+//!
+//! An error in a cluster's folder stays with that cluster, unless the location itself no longer answers.
 
 use std::{
     cmp::Reverse,
@@ -10,18 +12,20 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use kogge_backup::{Backup, data::name_on_hub};
-use kogge_bucket::{Error, Keys, Location};
+use kogge_bucket::{Error, Keys, Location, Meter, Stored};
 use kogge_model::{
     budget::{Budget, Limit, json_bytes, record_cut},
     well_known::CLUSTER_LABEL,
 };
 use serde_json::Value;
 
-use super::decide::{Listing, Marker, marker_of_cluster};
+use super::decide::{Gaps, Listing, Marker, marker_of_cluster};
 
 const OF_LOCATION: Limit = Limit { entries: 20_000, bytes: 64 << 20 };
 /// Hourly backups of a month fit.
 const OF_CLUSTER: Limit = Limit { entries: 1_000, bytes: 8 << 20 };
+/// The bytes that one listing downloads and unpacks for a cluster. The next listing goes on from there.
+const READ_FOR_CLUSTER: usize = 64 << 20;
 /// The folders of clusters that are not in the fleet. A removed cluster must stay restorable.
 const MOST_FORMER_CLUSTERS: usize = 100;
 
@@ -36,6 +40,7 @@ struct Share {
     location: Location,
     /// The cluster whose Velero writes them.
     cluster: Option<String>,
+    meter: Meter,
 }
 
 struct Reader<'a> {
@@ -46,7 +51,7 @@ struct Reader<'a> {
     /// A Backup that the hub has is an entry without a marker.
     budget: Budget<Option<Marker>>,
     present: BTreeSet<String>,
-    cut: BTreeSet<String>,
+    gaps: Gaps,
 }
 
 /// `known` has all Backups from before the listing, so one that completes meanwhile does not look like a
@@ -60,13 +65,22 @@ pub(super) async fn read(
     let mut reader = Reader::new(&known, name, members.is_some());
     match members {
         Some(members) => reader.read_clusters(location, &members).await?,
-        None => reader.read(&Share { location: location.clone(), cluster: None }).await?,
+        None => reader.read_whole(location).await?,
     }
-    let Reader { budget, present, cut, .. } = reader;
-    let within = budget.finish().with_cut(&cut);
-    let cut = within.cut().clone();
+    let Reader { budget, present, mut gaps, .. } = reader;
+    let within = budget.finish().with_cut(&gaps.cut);
+    gaps.cut.clone_from(within.cut());
     let markers = within.into_entries().into_iter().flatten().collect();
-    Ok(Listing { known, present, markers, cut })
+    Ok(Listing { known, present, markers, gaps })
+}
+
+/// The folders of clusters. The outer error is an outage. With the inner one the location has answered,
+/// but a name in it, or their number, makes the list unreadable.
+pub(super) async fn clusters(location: &Location) -> Result<Result<Vec<String>, Error>, Error> {
+    match location.clusters().await {
+        Err(error @ (Error::Damaged { .. } | Error::TooLarge { .. })) => Ok(Err(error)),
+        listed => listed.map(Ok),
+    }
 }
 
 impl<'a> Reader<'a> {
@@ -81,7 +95,16 @@ impl<'a> Reader<'a> {
             budget.add(share, bytes, None);
         }
         let names = all.iter().map(Backup::name).collect();
-        Self { names, known, budget, present: BTreeSet::new(), cut: BTreeSet::new() }
+        Self { names, known, budget, present: BTreeSet::new(), gaps: Gaps::default() }
+    }
+
+    async fn read_whole(&mut self, location: &Location) -> Result<(), Error> {
+        let share = Share { location: location.clone(), cluster: None, meter: Meter::unlimited() };
+        self.read(&share).await?;
+        if !self.gaps.unreadable.is_empty() {
+            location.backups().await?;
+        }
+        Ok(())
     }
 
     async fn read_clusters(
@@ -89,23 +112,50 @@ impl<'a> Reader<'a> {
         location: &Location,
         members: &[String],
     ) -> Result<(), Error> {
-        let mut clusters = location.clusters().await?;
-        clusters.sort_by_key(|it| !self.known.contains_key(it.as_str()));
+        let mut folders = clusters(location).await?.unwrap_or_else(|error| {
+            self.gaps.top = Some(error.to_string());
+            let known = self.known.keys().copied().filter(|it| *it != WHOLE);
+            let all: BTreeSet<&str> = known.chain(members.iter().map(String::as_str)).collect();
+            all.into_iter().map(str::to_owned).collect()
+        });
+        folders.sort_by_key(|it| !self.known.contains_key(it.as_str()));
         let mut former = 0;
-        for cluster in clusters {
+        for cluster in folders {
             let is_member = members.contains(&cluster);
             former += usize::from(!is_member);
-            if is_member
-                || former <= MOST_FORMER_CLUSTERS
-                || self.known.contains_key(cluster.as_str())
+            if !is_member
+                && former > MOST_FORMER_CLUSTERS
+                && !self.known.contains_key(cluster.as_str())
             {
-                let location = location.of_cluster(&cluster)?;
-                self.read(&Share { location, cluster: Some(cluster) }).await?;
-            } else {
-                record_cut(&mut self.cut, &cluster);
+                record_cut(&mut self.gaps.cut, &cluster);
+                continue;
+            }
+            if let Err(error) = self.read_cluster(location, &cluster).await {
+                self.keep_known(&cluster);
+                self.record_unreadable(&cluster, &error);
+            }
+            if self.gaps.unreadable.contains_key(&cluster) {
+                // The error may be the start of an outage.
+                drop(clusters(location).await?);
             }
         }
         Ok(())
+    }
+
+    async fn read_cluster(&mut self, location: &Location, cluster: &str) -> Result<(), Error> {
+        let location = location.of_cluster(cluster)?;
+        let meter = Meter::new(READ_FOR_CLUSTER);
+        self.read(&Share { location, cluster: Some(cluster.to_owned()), meter }).await
+    }
+
+    /// Without a list of its folders, no Backup of a share counts as gone.
+    fn keep_known(&mut self, share: &str) {
+        let known = self.known.get(share).into_iter().flatten();
+        self.present.extend(known.map(|(backup, _)| (*backup).to_owned()));
+    }
+
+    fn record_unreadable(&mut self, share: &str, error: &Error) {
+        self.gaps.unreadable.entry(share.to_owned()).or_insert_with(|| error.to_string());
     }
 
     async fn read(&mut self, share: &Share) -> Result<(), Error> {
@@ -113,8 +163,8 @@ impl<'a> Reader<'a> {
         let mut known = self.known.get(name).cloned().unwrap_or_default();
         let mut folders = match share.location.backups().await {
             Err(Error::TooLarge { .. }) => {
-                self.present.extend(known.iter().map(|(backup, _)| (*backup).to_owned()));
-                record_cut(&mut self.cut, name);
+                self.keep_known(name);
+                record_cut(&mut self.gaps.cut, name);
                 return Ok(());
             }
             folders => folders?,
@@ -140,12 +190,14 @@ impl<'a> Reader<'a> {
             let bytes = marker.as_ref().map_or(0, json_bytes);
             // A folder without a marker counts too, since it costs a request in each listing.
             own.add(name, bytes, ());
-            if own.is_cut(name) || self.budget.is_cut(name) {
-                record_cut(&mut self.cut, name);
+            if own.is_cut(name) || self.budget.is_cut(name) || share.meter.is_spent() {
+                record_cut(&mut self.gaps.cut, name);
                 break;
             }
-            if matches!(marker, Err(Error::TooLarge { .. })) {
-                record_cut(&mut self.cut, name);
+            match &marker {
+                Ok(_) | Err(Error::NotFound(_)) => {}
+                Err(Error::TooLarge { .. }) => record_cut(&mut self.gaps.cut, name),
+                Err(error) => self.record_unreadable(name, error),
             }
             let is_complete = !matches!(marker, Err(Error::NotFound(_)));
             let entry = is_complete.then(|| (on_hub, marker.map_err(|it| it.to_string())));
@@ -165,10 +217,12 @@ impl Share {
     }
 
     async fn marker(&self, folder: &str) -> Result<Value, Error> {
-        let stored = self.location.open(folder, Keys::default()).await?;
+        let files = self.meter.files(self.location.backup_files(folder)?);
+        let stored = Stored::open(files, folder, Keys::default()).await?;
         Ok(match &self.cluster {
             Some(cluster) => {
-                marker_of_cluster(stored.marker(), folder, cluster, &stored.claims().await?)
+                let claims = stored.claims_within(&self.meter).await?;
+                marker_of_cluster(stored.marker(), folder, cluster, &claims)
             }
             None => stored.marker().clone(),
         })

@@ -8,7 +8,7 @@ mod status;
 mod tests;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use self::{
-    decide::{needs_test_write, periods, sync},
+    decide::{Gaps, needs_test_write, periods, sync},
     status::{Visit, validated},
 };
 use super::{
@@ -121,12 +121,12 @@ impl LocationController {
         target: &Target,
         stored: &Value,
         is_listing: bool,
-    ) -> Result<Option<BTreeSet<String>>, Failure> {
+    ) -> Result<Option<Gaps>, Failure> {
         let hub = &self.backups.hub;
         let location = self.backups.open(&target.name).await?;
         let is_per_cluster = object::annotation(stored, PREFIX_PER_CLUSTER) == Some("true");
         if is_per_cluster {
-            location.clusters().await?;
+            drop(listing::clusters(&location).await?);
         } else {
             location.validate().await?;
         }
@@ -145,6 +145,6 @@ impl LocationController {
                 self.backups.record(target, true, reason::UNREADABLE_BACKUP, error.chain());
             }
         }
-        Ok(Some(listing.cut))
+        Ok(Some(listing.gaps))
     }
 }

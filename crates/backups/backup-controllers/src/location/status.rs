@@ -10,31 +10,38 @@ use kogge_api::{
     velero::{LOCATION, PREFIX_PER_CLUSTER},
 };
 use kogge_backup::Location;
-use kogge_model::{object, text::list};
+use kogge_model::{
+    object,
+    text::{list, shorten},
+};
 use serde_json::{Value, json};
 
+use super::decide::Gaps;
 use crate::{
     effects::{Effect, Target},
     storage::Failure,
 };
 
 const MOST_NAMED: usize = 5;
+/// An error quotes names that a cluster has chosen.
+const LONGEST_ERROR: usize = 400;
 
 /// The result of a check.
 pub(super) struct Visit {
     /// After a listing, the clusters of which it lacks backups.
-    pub result: Result<Option<BTreeSet<String>>, Failure>,
+    pub result: Result<Option<Gaps>, Failure>,
     pub is_key_on_clusters: bool,
 }
 
 /// Records the result of a check. A change of the phase, and a new fault, is also an Event.
 pub(super) fn validated(location: &Value, visit: Visit, now: Timestamp) -> Vec<Effect> {
     let target = Target::of(LOCATION, location);
-    let (cut, message) = match visit.result {
-        Ok(cut) => (cut, None),
+    let (gaps, message) = match visit.result {
+        Ok(gaps) => (gaps, None),
         Err(failure) => (None, Some(failure.message)),
     };
-    let phase = if message.is_some() { "Unavailable" } else { "Available" };
+    let is_unavailable = message.is_some();
+    let phase = if is_unavailable { "Unavailable" } else { "Available" };
     let mut status = json!({"phase": phase, "message": message, "lastValidationTime": now});
     let has_changed = location["status"]["phase"] != phase;
     let mut events = Vec::from_iter(has_changed.then(|| match message {
@@ -43,15 +50,21 @@ pub(super) fn validated(location: &Value, visit: Visit, now: Timestamp) -> Vec<E
     }));
     let mut conditions =
         Location::from_value(location).map(|it| it.status.conditions).unwrap_or_default();
-    if let Some(cut) = cut {
-        let listed = listed(&cut);
-        if !cut.is_empty() && find_condition(&conditions, LISTED).is_none_or(Condition::is_true) {
-            events.push(target.warn(OVER_LIMIT, listed.message.clone()));
+    let earlier_reason = find_condition(&conditions, LISTED).map(|it| it.reason.clone());
+    if let Some(gaps) = gaps {
+        let (reason, listed) = listed(&gaps);
+        if !listed.is_true() && earlier_reason.as_deref() != Some(reason) {
+            events.push(target.warn(reason, listed.message.clone()));
         }
         set_condition(&mut conditions, listed, now);
         let has_clusters = object::annotation(location, PREFIX_PER_CLUSTER).is_some();
-        status["unlistedClusters"] = json!((has_clusters && !cut.is_empty()).then_some(cut));
+        let unlisted: BTreeSet<_> = gaps.cut.iter().chain(gaps.unreadable.keys()).collect();
+        status["unlistedClusters"] =
+            json!((has_clusters && !unlisted.is_empty()).then_some(unlisted));
         status["lastSyncedTime"] = json!(now);
+    } else if is_unavailable && earlier_reason.is_some() {
+        let message = "the hub may lack the backups since its last listing";
+        set_condition(&mut conditions, Condition::new(LISTED, false, phase, message), now);
     }
     if visit.is_key_on_clusters {
         set_condition(&mut conditions, key_on_clusters(), now);
@@ -62,18 +75,31 @@ pub(super) fn validated(location: &Value, visit: Visit, now: Timestamp) -> Vec<E
     [target.status(status)].into_iter().chain(events).collect()
 }
 
-const OVER_LIMIT: &str = "OverLimit";
-
-fn listed(cut: &BTreeSet<String>) -> Condition {
-    if cut.is_empty() {
-        return Condition::new(LISTED, true, "AllListed", "the hub lists all backups");
+/// Returns the condition after its reason.
+fn listed(gaps: &Gaps) -> (&'static str, Condition) {
+    let mut faults = Vec::new();
+    if let Some((first, error)) = gaps.unreadable.first_key_value() {
+        let names = list(gaps.unreadable.keys(), MOST_NAMED);
+        let error = shorten(error, LONGEST_ERROR);
+        faults.push(format!("the hub cannot read all backups of {names} ({first}: {error})"));
     }
-    let message = format!(
-        "the hub lists only some backups of {}, since they are too many or too large; delete old \
-         ones from the bucket",
-        list(cut, MOST_NAMED)
-    );
-    Condition::new(LISTED, false, OVER_LIMIT, message)
+    if let Some(error) = &gaps.top {
+        let error = shorten(error, LONGEST_ERROR);
+        faults.push(format!("the hub cannot find the folders of former clusters ({error})"));
+    }
+    let reason = if faults.is_empty() { "OverLimit" } else { "Unreadable" };
+    if !gaps.cut.is_empty() {
+        faults.push(format!(
+            "the hub lists only some backups of {}, since they are too many or too large; delete old \
+             ones from the bucket",
+            list(&gaps.cut, MOST_NAMED)
+        ));
+    }
+    if faults.is_empty() {
+        let reason = "AllListed";
+        return (reason, Condition::new(LISTED, true, reason, "the hub lists all backups"));
+    }
+    (reason, Condition::new(LISTED, false, reason, faults.join("; ")))
 }
 
 fn key_on_clusters() -> Condition {

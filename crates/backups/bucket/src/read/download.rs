@@ -12,6 +12,7 @@ use futures::{StreamExt as _, future};
 use kogge_sops::age::{Decryptor, Keys, Unreadable};
 use tokio::sync::mpsc;
 
+use super::Meter;
 use crate::{
     checksum::{Checksum, Hasher},
     error::{Error, Result, blocking},
@@ -62,15 +63,17 @@ impl Download {
     }
 
     pub async fn gunzip(self) -> Result<Vec<u8>> {
-        self.gunzip_within(LARGEST_FILE).await
+        self.gunzip_within(LARGEST_FILE, Meter::unlimited()).await
     }
 
-    pub async fn gunzip_within(self, most_bytes: u64) -> Result<Vec<u8>> {
+    pub async fn gunzip_within(self, most_bytes: u64, meter: Meter) -> Result<Vec<u8>> {
         self.read(move |plain| {
             let name = plain.name.clone();
             let mut bytes = Vec::new();
             let mut limited = MultiGzDecoder::new(plain).take(most_bytes + 1);
-            limited.read_to_end(&mut bytes).map_err(|it| explain(&name, it))?;
+            let read = limited.read_to_end(&mut bytes);
+            meter.add(bytes.len());
+            read.map_err(|it| explain(&name, it))?;
             if limited.limit() == 0 {
                 let reason = format!("it unpacks to more than {} MiB", most_bytes >> 20);
                 return Err(Error::too_large(name, reason));

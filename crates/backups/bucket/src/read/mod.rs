@@ -5,6 +5,7 @@
 
 mod consistency;
 mod download;
+mod meter;
 mod objects;
 mod scratch;
 mod stored;
@@ -12,6 +13,7 @@ mod unpack;
 mod verify;
 
 pub use self::{
+    meter::Meter,
     objects::{Entry, Objects},
     stored::{Stored, read_restore_file},
     unpack::Limits,

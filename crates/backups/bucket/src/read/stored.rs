@@ -7,6 +7,7 @@ use kogge_sops::age::Keys;
 use serde_json::Value;
 
 use super::{
+    Meter,
     download::Download,
     objects::Objects,
     unpack::{Limits, unpack},
@@ -93,8 +94,13 @@ impl Stored {
 
     /// The bound PVCs of a backup of Velero.
     pub async fn claims(&self) -> Result<Vec<SavedClaim>> {
+        self.claims_within(&Meter::unlimited()).await
+    }
+
+    /// Like [`Self::claims`], and counts the unpacked bytes.
+    pub async fn claims_within(&self, meter: &Meter) -> Result<Vec<SavedClaim>> {
         let Some(file) = self.download(File::VolumeInfo).await? else { return Ok(Vec::new()) };
-        saved_claims(&file.gunzip_within(LARGEST_VOLUME_LIST).await?)
+        saved_claims(&file.gunzip_within(LARGEST_VOLUME_LIST, meter.clone()).await?)
             .map_err(|it| Error::damaged(self.file_name(File::VolumeInfo), it.to_string()))
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
 use kogge_identity::cause;
 use object_store::{
-    Error::{AlreadyExists, NotFound},
+    Error::{AlreadyExists, InvalidPath, NotFound},
     ObjectStore, ObjectStoreExt as _, PutMode, PutMultipartOptions, PutOptions, TagSet,
     list::{PaginatedListOptions, PaginatedListStore},
     multipart::{MultipartStore, PartId},
@@ -114,7 +114,13 @@ impl Store for Remote {
             let delimiter = Some("/".into());
             let options = PaginatedListOptions { delimiter, page_token, ..Default::default() };
             let page = self.server.client().await?.list_paginated(prefix.as_deref(), options).await;
-            let page = page.map_err(|it| self.failed("list", &path, &it))?;
+            let page = page.map_err(|error| match error {
+                // The server has answered, with a key such as `a//b`.
+                InvalidPath { .. } => {
+                    Error::damaged(format!("the folder {}/{path}", self.url), cause(&error))
+                }
+                _ => self.failed("list", &path, &error),
+            })?;
             let files = page.result.objects.iter().map(|it| (&it.location, Some(it.size)));
             let folders = page.result.common_prefixes.iter().map(|it| (it, None));
             for (child, size) in files.chain(folders) {

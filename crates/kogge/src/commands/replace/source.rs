@@ -60,8 +60,9 @@ async fn refuse_unlisted(hub: &Hub, cluster: &str, list: &str) -> anyhow::Result
         let status = Location::from_value(&location)?.status;
         ensure!(
             !budget::is_unknown(&status.unlisted_clusters, cluster),
-            "location {} has more or larger backups of {cluster} than the hub lists, so the newest listed one \
-             may not be the newest; delete old ones from the bucket, or choose one with --backup, from: {list}",
+            "location {} has backups of {cluster} that the hub does not list, so the newest listed one \
+             may not be the newest; fix the cause that kogge backup location list shows, or choose one with \
+             --backup, from: {list}",
             object::name(&location)
         );
     }

@@ -76,6 +76,10 @@ impl Moto {
         self.send("PUT", bucket);
     }
 
+    pub fn put_empty(&self, bucket: &str, key: &str) {
+        self.send("PUT", &format!("{bucket}/{key}"));
+    }
+
     /// The first 1,000 keys of a bucket, sorted.
     pub fn keys(&self, bucket: &str) -> Vec<String> {
         let list = self.send("GET", &format!("{bucket}?list-type=2"));

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, stream};
 use kogge_api::fleet::Cluster;
-use kogge_backup::data::keys::{in_file, in_location};
+use kogge_backup::data::keys::{CREDENTIALS, VALUES, in_file, in_location};
 use kogge_bucket::{Location, Secrets};
 use kogge_client::{Client, DeleteOptions};
 use kogge_model::{Resource, object, text::list, well_known::SYSTEM_NAMESPACE};
@@ -89,14 +89,60 @@ fn holders<'a>(files: &[(&'a str, &'a str)]) -> BTreeMap<&'a str, Vec<&'a str>> 
     all
 }
 
-pub fn warn_of_sharing(files: &[(&str, &str)]) {
-    for clusters in holders(files).values().filter(|it| it.len() > 1) {
+/// The groups of clusters whose files have a key in common, however these are formatted.
+fn sharers<'a>(files: &[(&'a str, &str)]) -> BTreeSet<Vec<&'a str>> {
+    let mut by_key: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (cluster, file) in files {
+        let mut keys = in_file(file);
+        // A file may name a role instead.
+        if keys.is_empty() {
+            keys.insert((*file).to_owned());
+        }
+        for key in keys {
+            by_key.entry(key).or_default().push(*cluster);
+        }
+    }
+    by_key.into_values().filter(|it| it.len() > 1).collect()
+}
+
+/// Warns of clusters that share a key, and of each other key that can list the next cluster's folder.
+pub async fn warn_of_sharing(storage: &Value, files: &[(&str, &str)]) {
+    let groups = sharers(files);
+    for clusters in &groups {
         eprintln!(
             "warning: {} get the same key, so the admin of one can read, change and delete the backups of \
              the others; give each its own with --cluster-credentials",
             list(clusters, MOST_NAMED)
         );
     }
+    let named: BTreeSet<&str> = groups.into_iter().flatten().collect();
+    let others = files.iter().map(|(cluster, _)| *cluster).cycle().skip(1);
+    let pairs = files.iter().copied().zip(others);
+    let mut tries = Vec::new();
+    for ((cluster, file), other) in pairs.filter(|((it, _), other)| it != other) {
+        if !named.contains(cluster) {
+            let mut foreign = storage.clone();
+            foreign["objectStorage"]["prefix"] = add_on::prefix(storage, other).into();
+            tries.push(async move { can_list(&foreign, file).await.then_some(cluster) });
+        }
+    }
+    let results: Vec<_> = stream::iter(tries).buffered(CONCURRENT_LISTS).collect().await;
+    let too_wide: Vec<&str> = results.into_iter().flatten().collect();
+    if !too_wide.is_empty() {
+        eprintln!(
+            "warning: the key for {} can list another cluster's folder, so an admin there may be able to \
+             read, change and delete its backups; limit each key to its own folder with a bucket policy",
+            list(&too_wide, MOST_NAMED)
+        );
+    }
+}
+
+/// The file that an earlier run has given to all clusters.
+pub async fn earlier_shared(hub: &Client) -> anyhow::Result<Option<String>> {
+    let secret = kinds::find(hub, &Resource::secrets(), SYSTEM_NAMESPACE, add_on::NAME).await?;
+    let values = object::secret_data(&secret.unwrap_or_default(), VALUES).unwrap_or_default();
+    let values: Value = serde_json::from_slice(&values).unwrap_or_default();
+    Ok(values.pointer(CREDENTIALS).and_then(Value::as_str).map(str::to_owned))
 }
 
 /// Fails if a cluster would get the key of a location with the hub's backups, or one that can list it.
@@ -198,4 +244,19 @@ pub async fn remove_others(hub: &Client, wanted: &[Value]) -> anyhow::Result<()>
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn same_key_in_another_format_is_shared() {
+        let files = [
+            ("a", "[default]\naws_secret_access_key = one\n"),
+            ("b", "# b\n[default]\r\naws_secret_access_key=one"),
+            ("c", "[default]\naws_secret_access_key = two\n"),
+        ];
+        assert_eq!(sharers(&files), [vec!["a", "b"]].into());
+    }
 }

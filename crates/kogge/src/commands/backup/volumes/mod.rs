@@ -125,8 +125,12 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let known = password::find(&hub, file).await?;
     location::write(&hub, &listed, old.as_ref()).await?;
     let password = password::keep(&hub, file, known).await?;
+    // A Secret reaches all instances at once, but a stage holds back the release that names the new ones.
+    // So the earlier keys stay until each cluster has that release, in which its own key wins.
+    let earlier = keys::earlier_shared(&hub.client).await?.filter(|_| has_key_per_cluster);
+    let shared = add_on::secret(&password, keys.shared().or(earlier.as_deref()));
     let mut secrets = Vec::new();
-    for secret in keys.secrets().iter().chain([&add_on::secret(&password, keys.shared())]) {
+    for secret in keys.secrets().iter().chain([&shared]) {
         secrets.push(apply(&hub.client, secret).await?);
     }
     let release = objects.last_mut().expect("the add-on has objects");
@@ -138,14 +142,22 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     for object in &objects {
         apply(&hub.client, object).await?;
     }
-    keys::remove_others(&hub.client, &secrets).await?;
     let why = command!("kogge why helmrelease/{} -n {}", ADD_ON, SYSTEM_NAMESPACE);
     let installed = await_end(args.timeout, async || {
         arrival::pending(&hub.client, &clusters, &mark, &probe).await
     });
     interruptible("the command was interrupted", installed).await.with_context(|| {
-        format!("Velero does not run on all clusters yet; the hub goes on, see: {why}")
+        let again = if earlier.is_some() {
+            ", and keeps the shared key for the clusters that wait until you run this command again"
+        } else {
+            ""
+        };
+        format!("Velero does not run on all clusters yet; the hub goes on{again}, see: {why}")
     })?;
+    if earlier.is_some() {
+        apply(&hub.client, &add_on::secret(&password, None)).await?;
+    }
+    keys::remove_others(&hub.client, &secrets).await?;
     let next = schedule::next_run(&args.schedule)?;
     Ok(writeln!(
         out,
@@ -181,7 +193,7 @@ impl Args {
         let in_values = values.pointer(CREDENTIALS).and_then(Value::as_str);
         let in_values = in_values.map(|it| Keys::Shared(Some(it.to_owned())));
         let files = in_values.as_ref().unwrap_or(&keys).files(clusters);
-        keys::warn_of_sharing(&files);
+        keys::warn_of_sharing(storage, &files).await;
         if !self.accept_shared_key {
             keys::refuse_hubs_key(hub, storage, &files).await?;
         }

@@ -3,6 +3,7 @@
 use std::fs;
 
 use kogge_testkit::s3::Moto;
+use serde_json::json;
 
 use super::{Shop, check};
 use crate::scenarios::helm::charts::Charts;
@@ -11,7 +12,10 @@ const CHECK: &str = "check health --rule backup-key-on-clusters";
 
 /// Stands for Velero's chart, and shows the key that a cluster has got.
 const TEMPLATE: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: got}, \
-    data: {cloud: {{ .Values.credentials.secretContents.cloud | quote }} }}";
+    data: {cloud: {{ (.Values.credentials.secretContents).cloud | quote }} }}";
+
+const STAGES: &str = "{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {name: all}, \
+    spec: {stages: [{name: first, targetCluster: {clusterNames: [member1]}}, {name: last, approval: true}]}}";
 
 fn write_key(fleet: &Shop, file: &str, owner: &str) {
     let key = format!(
@@ -75,9 +79,19 @@ fn clusters_get_only_their_own_key_and_that_of_the_hub_only_on_request() {
     fleet.ok(&add, &["give location s3 a key of its own"]);
 
     write_key(&fleet, "keys/member2", "member2");
-    fleet.ok(&own, &["Velero runs on the clusters"]);
+    let got = "configmap got -n velero -o jsonpath={.data.cloud}";
+    fleet.hub.apply(STAGES);
+    fleet.hub.shows("get clusterstagedrollout all -o jsonpath={.status}", "Complete");
+    let waits = own.replace("--timeout=2m", "--timeout=5s");
+    fleet.fails(&waits, &["Velero does not run on all clusters yet"]);
+    fleet.hub.member("member1").shows(format!("get {got}"), "secret-of-member1");
+    assert!(fleet.hub.member("member2").get(got).contains("secret-of-hub"));
+    fleet.hub.delete("clusterstagedrollout all");
+
+    let too_wide = "the key for member1, member2 can list another cluster's folder";
+    fleet.ok(&own, &["Velero runs on the clusters", too_wide]);
     for name in ["member1", "member2"] {
-        let key = fleet.hub.member(name).get("configmap got -n velero -o jsonpath={.data.cloud}");
+        let key = fleet.hub.member(name).get(got);
         assert_eq!(
             key.trim(),
             fs::read_to_string(fleet.dir().join("keys").join(name)).unwrap().trim()
@@ -88,4 +102,36 @@ fn clusters_get_only_their_own_key_and_that_of_the_hub_only_on_request() {
 
     fleet.ok(&format!("{own} --cluster=member1"), &[]);
     fleet.hub.lacks("secret kogge-velero-key-member2 -n kogge-system");
+}
+
+#[test]
+fn odd_key_in_a_bucket_leaves_the_location_available_and_an_outage_does_not() {
+    let Some(server) = Moto::start_or_skip() else { return };
+    let Some(fleet) = Shop::or_skip() else { return };
+    server.create_bucket("vault");
+    server.put_empty("vault", "volumes/member1/backups//x");
+    write_key(&fleet, "reader.ini", "reader");
+    let file = fs::read_to_string(fleet.dir().join("reader.ini")).unwrap();
+    fleet.hub.apply(json!({"apiVersion": "v1", "kind": "Secret",
+        "metadata": {"name": "reader", "namespace": "kogge-system"}, "stringData": {"cloud": file}}));
+    fleet.hub.apply(json!({"apiVersion": "velero.io/v1", "kind": "BackupStorageLocation",
+        "metadata": {"name": "volumes", "namespace": "kogge-system",
+            "annotations": {"kogge.dev/prefix-per-cluster": "true"}},
+        "spec": {"provider": "aws", "accessMode": "ReadOnly", "backupSyncPeriod": "1s",
+            "objectStorage": {"bucket": "vault", "prefix": "volumes"},
+            "credential": {"name": "reader", "key": "cloud"},
+            "config": {"region": "us-east-1", "s3Url": server.url(), "s3ForcePathStyle": "true"}}}));
+    let location = "backupstoragelocation volumes -n kogge-system";
+    let shows = |phase: &str, text: &str| {
+        fleet.hub.shows(format!("get {location} -o jsonpath={{.status.conditions}}"), text);
+        assert_eq!(fleet.hub.get(format!("{location} -o jsonpath={{.status.phase}}")), phase);
+    };
+    shows("Available", "cannot read all backups of member1 (");
+
+    server.put_empty("vault", "volumes//x");
+    shows("Available", "cannot find the folders of former clusters");
+    shows("Available", "cannot read all backups of member1 (");
+
+    fleet.hub.patch(location, json!({"spec": {"objectStorage": {"bucket": "gone"}}}));
+    shows("Unavailable", "may lack the backups since its last listing");
 }

@@ -166,10 +166,10 @@ fn kept_by_undo(instance: &Value, origin: &Origin, [old, new]: &[Expanded; 2]) -
     // Without the cluster, a render may have a namespace for a kind that has none.
     let is_rendered = |own: &ObjectKey| {
         let mut rendered = old.objects.keys().chain(new.objects.keys());
-        rendered.any(|it| {
-            (&it.group, &it.kind) == (&own.group, &own.kind)
-                && ["", it.namespace.as_str()].contains(&own.namespace.as_str())
-                && (it.name == own.name || *it == key_on(&origin.cluster, own))
+        rendered.any(|other| {
+            (&other.group, &other.kind) == (&own.group, &own.kind)
+                && ["", other.namespace.as_str()].contains(&own.namespace.as_str())
+                && (other.name == own.name || *other == key_on(&origin.cluster, own))
         })
     };
     let deletion = |key: ObjectKey| {

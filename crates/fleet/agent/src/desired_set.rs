@@ -20,6 +20,8 @@ pub(crate) struct DesiredSet {
     works: BTreeMap<ObjectKey, Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
     times: Option<AgentTimes>,
+    /// The namespaces that are ahead by the hub's last message.
+    ahead: BTreeSet<String>,
     /// Deleted objects whose pods stay. The agent may restart before it has deleted them.
     orphaning: BTreeSet<ObjectKey>,
     /// The keys of a new set that is not complete yet.
@@ -88,6 +90,9 @@ impl DesiredSet {
                     self.works.retain(|key, _| pass.contains(key));
                     self.orphaning.retain(|key| pass.contains(key));
                 }
+                if let Some(times) = &mut self.times {
+                    times.ahead.clone_from(&self.ahead);
+                }
                 self.complete = true;
                 return true;
             }
@@ -97,7 +102,13 @@ impl DesiredSet {
                 return self.complete && is_new;
             }
             Desired::Times(times) => {
-                return self.times.replace(times.clone()).as_ref() != Some(times) && self.complete;
+                self.ahead.clone_from(&times.ahead);
+                let mut times = times.clone();
+                // Until the new set is complete, a held namespace may still have the works of a backup.
+                if let Some(before) = self.times.as_ref().filter(|_| self.pass.is_some()) {
+                    times.ahead.extend(before.ahead.iter().cloned());
+                }
+                return self.times.replace(times.clone()) != Some(times) && self.complete;
             }
             Desired::DeletionsApproved
             | Desired::Cause { .. }
@@ -143,11 +154,31 @@ impl From<StoredSet> for DesiredSet {
             hub: stored.hub,
             works: stored.works.into_iter().map(|it| (it.key.clone(), it)).collect(),
             autoscalers: stored.autoscalers,
+            ahead: stored.times.as_ref().map(|it| it.ahead.clone()).unwrap_or_default(),
             times: stored.times,
             orphaning: stored.orphaning,
             pass: None,
             complete: true,
             changes: 0,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_hold_ends_only_with_a_complete_set() {
+        let held = AgentTimes::default().with_ahead(["shop".to_owned()].into());
+        let begin = Desired::Begin { hub: "hub".to_owned() };
+        let free = Desired::Times(AgentTimes::default());
+        let mut set = DesiredSet::new("hub");
+        for message in [&begin, &Desired::Times(held.clone()), &Desired::Complete, &begin, &free] {
+            set.apply(message);
+        }
+        assert!(set.messages().contains(&Desired::Times(held)));
+        set.apply(&Desired::Complete);
+        assert!(set.messages().contains(&free));
     }
 }

@@ -30,9 +30,13 @@ use tokio::{
 pub use self::contact::HubContact;
 pub use self::protocol::{Dismissal, HubMessage, RELAYED_BY, Receipt, desired_path, reports_path};
 pub use self::recovery_hints::{Facts, RecoveryHints};
-pub use self::resume::{digest, known_works};
+pub use self::resume::{digest, holds_namespaces, known_works};
 pub use self::tunnel::VIEWED;
-use self::{contact::Contact, outbox::Outbox, resume::KNOWN_WORKS};
+use self::{
+    contact::Contact,
+    outbox::Outbox,
+    resume::{HOLDS_NAMESPACES, KNOWN_WORKS},
+};
 use crate::{
     desired_set::DesiredSet,
     link::{Desired, HubLink, Report, bounds::Bounded},
@@ -190,7 +194,8 @@ impl Inner {
         let mut known = locks::lock(&self.known).works();
         let hints = self.recovery_hints.borrow().query();
         let works = digest(known.iter());
-        let path = format!("{}?{KNOWN_WORKS}{works}&{hints}", desired_path(&self.cluster));
+        let query = format!("{KNOWN_WORKS}{works}&{HOLDS_NAMESPACES}&{hints}");
+        let path = format!("{}?{query}", desired_path(&self.cluster));
         let Ok(lines) = timeout(REQUEST_TIMEOUT, client.lines(&path)).await else {
             return Ok(Ended::Silent);
         };

@@ -142,7 +142,8 @@ pub fn agent_times(cluster: &Cluster) -> AgentTimes {
 
 /// A held namespace would keep its old copies, so a drain could never end. A drain moves no instances.
 pub fn drain_refusal(cluster: &ObjectMeta) -> Option<String> {
-    let mark = Ahead::of(cluster).filter(|it| it.held().is_none_or(|it| !it.namespaces.is_empty()));
+    let keeps_copies = |mark: &Ahead| mark.held().is_none_or(|held| !held.namespaces.is_empty());
+    let mark = Ahead::of(cluster).filter(keeps_copies);
     Some(format!("a drain cannot begin: {}", mark?.message(&cluster.name)))
 }
 

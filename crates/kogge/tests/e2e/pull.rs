@@ -331,3 +331,24 @@ fn agent_with_a_hundred_works_needs_little_memory() {
         member.api.get("deployments -o name").is_empty().then_some(())
     });
 }
+
+#[test]
+fn older_agent_gets_nothing_while_a_namespace_is_held() {
+    let hub = Hub::start(&[]);
+    let member = Member::start(hub.dir(), "eu");
+    let data = hub.dir().join("agent");
+    let mut running = agent(&data, &member.api.kubeconfig, &hub.local_token("eu"));
+    running.wait_log("eu is a member of the fleet", SOON);
+    is_ready(&hub.api);
+    hub.api.kogge("freeze eu").ok();
+    let mark = r#"{"untilOpen":true,"heldUntilOpen":{"namespaces":["shop"]}}"#;
+    hub.api.annotate("cluster eu", [format!("kogge.dev/ahead-of-hub={mark}").as_str()]);
+    hub.api.shows("get cluster eu", "AheadOfHub");
+
+    let first = |query: &str| get(&data, &format!("/kogge/v1/clusters/eu/desired?{query}"));
+    let paused = first("");
+    assert!(paused.contains("may run a newer release") && !paused.contains("Begin"), "{paused}");
+    wait_until(SOON, "a newer agent gets its works", || {
+        first("holds=namespaces").contains("Begin").then_some(())
+    });
+}

@@ -13,6 +13,13 @@ use crate::link::Work;
 /// The query parameter with the digest. Agents of earlier releases do not send it.
 pub(super) const KNOWN_WORKS: &str = "works=";
 
+/// The query parameter of an agent that can hold single namespaces.
+pub(super) const HOLDS_NAMESPACES: &str = "holds=namespaces";
+
+pub fn holds_namespaces(query: &str) -> bool {
+    query.split('&').any(|it| it == HOLDS_NAMESPACES)
+}
+
 /// Returns the digest in the query of a request for the desired state.
 pub fn known_works(query: &str) -> Option<&str> {
     query.split('&').find_map(|it| it.strip_prefix(KNOWN_WORKS))

@@ -15,7 +15,7 @@ use kogge_state::{
     context::Shared,
     reports::Reports,
 };
-use kogge_sync::gate::{self, Change};
+use kogge_sync::gate::{self, Change, Standing};
 use tokio::time::{Interval, MissedTickBehavior};
 
 use super::position::Positions;
@@ -36,6 +36,8 @@ pub struct Subscriber<'a> {
     pub id: &'a str,
     /// The digest of the agent's works.
     pub known: Option<&'a str>,
+    /// An older agent would roll a held namespace back, so it gets nothing during such a hold.
+    pub holds_namespaces: bool,
 }
 
 /// Returns the stream as lines of JSON.
@@ -46,8 +48,8 @@ pub fn lines(
     agent: Subscriber<'_>,
     draining: Option<Draining>,
 ) -> impl Stream<Item = Bytes> + Send + use<> {
-    let Subscriber { name, id, known } = agent;
-    let standing = hub.standing_for_agent(name);
+    let Subscriber { name, id, known, holds_namespaces } = agent;
+    let standing = of_agent(hub.standing_for_agent(name), holds_namespaces);
     let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
         Ok(_) => {
             let (first, changes) = hub.works.open(&standing);
@@ -73,6 +75,7 @@ pub fn lines(
         is_ended: false,
         is_recovering: standing.is_recovering,
         is_unaccepted: standing.unaccepted.is_some() && !standing.is_recovering,
+        holds_namespaces,
         pause_reason,
         facts: FactUpdates::default(),
         last_position: None,
@@ -80,6 +83,10 @@ pub fn lines(
     futures::stream::unfold(stream, |mut it| async move {
         it.next().await.map(|message| (line(&message), it))
     })
+}
+
+fn of_agent(standing: Standing, holds_namespaces: bool) -> Standing {
+    if holds_namespaces { standing } else { standing.for_older_agent() }
 }
 
 /// Replaces the works in the start of a stream, if the agent has exactly these.
@@ -126,6 +133,7 @@ struct DesiredStream {
     /// Whether the cluster was adopted and not accepted yet. The stream ends when a user accepts
     /// it.
     is_unaccepted: bool,
+    holds_namespaces: bool,
     /// Why the hub sends no desired state. It is sent once, at the start.
     pause_reason: Option<String>,
     facts: FactUpdates,
@@ -184,7 +192,8 @@ impl DesiredStream {
         if let Some(dismissed) = self.dismiss() {
             return Some(dismissed);
         }
-        if self.is_unaccepted && self.hub.standing(&self.name).unaccepted.is_none() {
+        let standing = || of_agent(self.hub.standing(&self.name), self.holds_namespaces);
+        if self.is_unaccepted && standing().unaccepted.is_none() {
             return None;
         }
         let last = self.reports.last_contact(&self.name);

@@ -22,11 +22,14 @@ pub struct Held {
 }
 
 impl Held {
-    /// `key` is that of a template or a parent. A Namespace would take its held objects along.
+    /// `key` is that of a template or a parent. A Namespace counts as one of its own objects: its deletion
+    /// would take them along, and other teams need theirs.
     pub fn covers(&self, key: &ObjectKey) -> bool {
-        self.parents.contains(key)
-            || self.namespaces.contains(&key.namespace)
-            || key.is_namespace() && self.namespaces.contains(&key.name)
+        self.parents.contains(key) || self.namespaces.contains(Self::namespace_of(key))
+    }
+
+    pub fn namespace_of(key: &ObjectKey) -> &str {
+        if key.is_namespace() { &key.name } else { &key.namespace }
     }
 
     pub fn overlaps(&self, other: &Self) -> bool {
@@ -60,7 +63,28 @@ impl Standing {
         self
     }
 
+    /// The standing for an agent that would apply the works of a held namespace.
+    #[must_use]
+    pub fn for_older_agent(mut self) -> Self {
+        let hold = self.ahead.iter().find(|it| !it.held.namespaces.is_empty());
+        self.unaccepted = self.unaccepted.or(hold.map(|it| it.message.clone()));
+        self
+    }
+
     pub fn hold_of(&self, key: &ObjectKey) -> Option<&Message> {
         self.ahead.iter().find(|it| it.held.covers(key)).map(|it| &it.message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn namespace_is_held_only_by_its_own_name() {
+        let held = Held { namespaces: ["", "shop"].map(str::to_owned).into(), ..Held::default() };
+        let covers = |kind, name| held.covers(&ObjectKey::new("", kind, "", name));
+        assert!(covers("Namespace", "shop") && covers("PersistentVolume", "bank"));
+        assert!(!covers("Namespace", "bank"));
     }
 }

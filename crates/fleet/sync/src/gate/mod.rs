@@ -32,8 +32,7 @@ pub struct Standing {
     /// The hub has adopted the cluster, or the whole cluster is ahead of a restored hub. The message has
     /// the command that accepts it.
     pub unaccepted: Option<Message>,
-    /// The parts of the cluster that are ahead. They count for a request's namespaces, and for the objects
-    /// that [`Standing::about`] names.
+    /// The parts of the cluster that are ahead. They count for the objects that [`Standing::about`] names.
     pub ahead: Vec<Hold>,
     /// The namespaces whose data is being restored.
     pub paused: BTreeSet<String>,
@@ -146,9 +145,8 @@ pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, 
     if standing.is_recovering {
         return Err(Wait::Recovery);
     }
-    let ahead = standing.ahead.iter().find(|it| !it.held.namespaces.is_disjoint(&namespaces));
-    if let Some(message) = standing.unaccepted.as_ref().or(ahead.map(|it| &it.message)) {
-        return Err(Wait::NotAccepted(message.clone()));
+    if let Some(message) = standing.unaccepted.clone() {
+        return Err(Wait::NotAccepted(message));
     }
     if let Some(writer) = request.restored_writer {
         return Err(Wait::RestoredWriter(Box::new(writer)));

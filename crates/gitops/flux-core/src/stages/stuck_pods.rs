@@ -14,7 +14,7 @@ const HASH_LABEL: &str = "controller-revision-hash";
 /// Deletes the unready pods that an undone version has made. Returns a message for each that stays.
 pub async fn delete(hub: &Context, cluster: &str, set: &ObjectKey) -> Result<Vec<String>, Error> {
     let request = Request { change: Change::Undo, ..Request::repair_in(&set.namespace) };
-    let Ok(pass) = gate::decide(&hub.fleet.standing(cluster), request) else {
+    let Ok(pass) = gate::decide(&hub.fleet.standing(cluster).about([set]), request) else {
         return Ok(Vec::new());
     };
     let reader = hub.clients.of_cluster(hub, cluster, &Identity::Hub);

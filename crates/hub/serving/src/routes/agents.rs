@@ -7,7 +7,8 @@ use futures::{StreamExt as _, future::OptionFuture};
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_agent::remote_link::{
-    Dismissal, Facts, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints, known_works,
+    Dismissal, Facts, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints, holds_namespaces,
+    known_works,
 };
 use kogge_apiserver::{
     Body, User, pki,
@@ -69,7 +70,9 @@ impl Routes {
             AgentRoute::Desired => {
                 self.adopt_if_unregistered(name, id, hints.facts).await?;
                 let known = request.uri().query().and_then(known_works);
-                Ok(self.desired(desired_stream::Subscriber { name, id, known }, draining))
+                let holds_namespaces = request.uri().query().is_some_and(holds_namespaces);
+                let agent = desired_stream::Subscriber { name, id, known, holds_namespaces };
+                Ok(self.desired(agent, draining))
             }
             AgentRoute::Reports => {
                 let relay = relay(request.uri().query());

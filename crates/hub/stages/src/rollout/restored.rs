@@ -104,8 +104,7 @@ impl RolloutController {
             if is_parent_kind(&key.group, &key.kind) && self.hub.cache.binding(key).is_none() {
                 held.parents.insert(key.clone());
             } else {
-                let namespace = if key.is_namespace() { &key.name } else { &key.namespace };
-                held.namespaces.insert(namespace.clone());
+                held.namespaces.insert(Held::namespace_of(key).to_owned());
             }
         }
     }

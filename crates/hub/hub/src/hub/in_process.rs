@@ -46,6 +46,11 @@ impl InProcess {
         self.0.hub.works.get(cluster, key).is_some()
     }
 
+    /// Whether the cluster's agent may delete the objects that its set lacks.
+    pub fn is_complete(&self, cluster: &str) -> bool {
+        self.0.hub.works.is_complete(cluster)
+    }
+
     pub fn record_report(&self, cluster: &str, report: Report) {
         self.0.reports.record(cluster, report);
     }

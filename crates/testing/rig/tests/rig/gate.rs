@@ -404,8 +404,10 @@ fn accepted_cluster_keeps_the_objects_that_are_placed_on_it_only_then() {
     rig.restart_hub();
     rig.pass_seconds(30);
     hub.shows("get resourcebinding settings-configmap -o json", "not accepted");
+    assert!(!rig.inside(|it| it.is_complete("member1")), "the set lacks the ConfigMap");
 
     hub.annotate("cluster member1", "kogge.dev/adopted-");
     cluster.shows(VALUE, "<2>");
     assert_eq!(cluster.get(uid), before);
+    assert!(rig.inside(|it| it.is_complete("member1")));
 }

@@ -80,12 +80,21 @@ fn clusters_get_only_their_own_key_and_that_of_the_hub_only_on_request() {
 
     write_key(&fleet, "keys/member2", "member2");
     let got = "configmap got -n velero -o jsonpath={.data.cloud}";
+    let switch_while_member2_waits = || {
+        let waits = own.replace("--timeout=2m", "--timeout=5s");
+        fleet.fails(&waits, &["Velero does not run on all clusters yet"]);
+        fleet.hub.member("member1").shows(format!("get {got}"), "secret-of-member1");
+        assert!(fleet.hub.member("member2").get(got).contains("secret-of-hub"));
+    };
+    fleet.ok("freeze member2", &[]);
+    switch_while_member2_waits();
+    fleet.ok("unfreeze member2", &[]);
+    fleet.hub.member("member2").shows(format!("get {got}"), "secret-of-member2");
+
+    fleet.ok(&format!("{shared} --accept-shared-key"), &[]);
     fleet.hub.apply(STAGES);
     fleet.hub.shows("get clusterstagedrollout all -o jsonpath={.status}", "Complete");
-    let waits = own.replace("--timeout=2m", "--timeout=5s");
-    fleet.fails(&waits, &["Velero does not run on all clusters yet"]);
-    fleet.hub.member("member1").shows(format!("get {got}"), "secret-of-member1");
-    assert!(fleet.hub.member("member2").get(got).contains("secret-of-hub"));
+    switch_while_member2_waits();
     fleet.hub.delete("clusterstagedrollout all");
 
     let too_wide = "the key for member1, member2 can list another cluster's folder";

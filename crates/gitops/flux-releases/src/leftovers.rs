@@ -27,11 +27,15 @@ use serde_json::Value;
 
 use super::{Subject, finished_hooks, keeper, status::entries, windows::obstacle};
 
-fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
+pub(super) fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
     status.leftovers.as_ref().map_or(&[], |it| &it.entries)
 }
 
-fn set(subject: &Subject, status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
+pub(super) fn set(
+    subject: &Subject,
+    status: &mut HelmReleaseStatus,
+    mut entries: Vec<InventoryEntry>,
+) {
     entries.sort();
     entries.dedup();
     let since = status.leftovers_since.unwrap_or_else(|| whole_seconds((subject.to.hub.now)()));

@@ -4,7 +4,7 @@
 //! one records its result.
 //!
 //! Reading order: this file, `advance`, `triggers`, `inputs` with `chart` and `kept`, `storage`, `act`, `runs` with `slots`,
-//! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `staged_hooks`, `capabilities`,
+//! `rivals`, `writes`, `keeper` with `leftovers` and `failed`, `succession`, `holds`, `windows`, `staged_hooks`, `capabilities`,
 //! `delivery`, `deletion` with `finished_hooks`,
 //! `children`, `unplaced`, `ending`, `objects`, `sources`, `hooks`, `recording`, `status`.
 
@@ -16,6 +16,7 @@ mod children;
 mod deletion;
 mod delivery;
 mod ending;
+mod failed;
 mod finished_hooks;
 mod holds;
 mod hooks;

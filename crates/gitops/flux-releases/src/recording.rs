@@ -21,7 +21,10 @@ impl ReleaseController {
         let mut plan = kogge_release::record(&subject.it, done, &storage, (self.hub.now)());
         let has_history = !plan.status.history.is_empty();
         let latest = storage.latest.as_ref().filter(|it| has_history && it.status != "uninstalled");
+        let mut left = self.renders.left(&subject.key);
         if let Some(stored) = latest {
+            let forgotten = self.follow_failures(subject, done.action, stored, &mut plan.status);
+            left.extend(Box::pin(forgotten).await?);
             plan.status.inventory = Some(self.inventory(subject, stored).await);
             if done.result.is_ok() && !subject.to.is_remote() {
                 self.record_hooks(subject, done.action, stored).await?;
@@ -39,8 +42,7 @@ impl ReleaseController {
             let found = is_open.then(|| delivery::undelivered(subject, &plan.status)).flatten();
             self.set_finding(subject, &mut plan.status, DELIVERED, found);
         }
-        leftovers::record(subject, done.action, self.renders.left(&subject.key), &mut plan.status)
-            .await;
+        leftovers::record(subject, done.action, left, &mut plan.status).await;
         self.write(subject, &plan).await?;
         self.hub.creations.release(&subject.key);
         self.runs.remove(&subject.key);

@@ -21,6 +21,8 @@ pub enum Doubt {
     Labels,
     NewRelease,
     Failure,
+    /// Only a failed install or upgrade has rendered the object.
+    FailedRevision,
     Unknown,
 }
 
@@ -80,6 +82,7 @@ impl fmt::Display for Doubt {
             }
             Self::NewRelease => f.write_str("its release has another name, chart or owner"),
             Self::Failure => f.write_str("it is older than the failed change"),
+            Self::FailedRevision => f.write_str("a failed install or upgrade has added it"),
             Self::Unknown => {
                 f.write_str("its removal began before an upgrade or a start of the hub")
             }

@@ -150,3 +150,106 @@ spec: {{interval: 1h, prune: true, targetNamespace: default, sourceRef: {{kind: 
     assert_eq!(image(), "web:1");
     assert!(registry.requests()[earlier..].iter().any(|it| it.path.contains("/manifests/sha256:")));
 }
+
+const EXTRA: &str = "\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: extra}}";
+
+/// A release on member1 whose upgrades wait for their pods, and a way to commit its next templates.
+fn waiting_release(fleet: &Instances, first: &str, timeout: &str) -> impl Fn(&str) + use<> {
+    let policy = policy("HelmRelease", "web", "clusterNames: [member1]");
+    install(fleet, first, &format!("timeout: {timeout}"), &policy)
+}
+
+/// `upgrade` has the options of upgrades. Without a `policy`, the release has templates.
+fn install(fleet: &Instances, first: &str, upgrade: &str, policy: &str) -> impl Fn(&str) + use<> {
+    let hub = fleet.hub.clone();
+    let repository = fleet.running.dir().join("served/web");
+    let files = [("chart/Chart.yaml", CHART), ("chart/templates/all.yaml", first)];
+    init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    let server = git::Server::start(fleet.running.dir().join("served"), None);
+    let release = release(&server.url).replace("disableWait: true", upgrade);
+    apply(&hub, &(release + policy));
+    ready(&hub, HOME, "hr/web", "True ");
+    move |templates| {
+        fs::write(repository.join("chart/templates/all.yaml"), templates).unwrap();
+        commit_all(&repository, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
+        let request = format!("reconcile.fluxcd.io/requestedAt={}", templates.len());
+        hub.annotate(format!("-n {HOME} gitrepository web"), &request);
+        // The server lives as long as this closure.
+        let _ = &server;
+    }
+}
+
+#[test]
+fn undo_deletes_the_objects_of_a_failed_upgrade_except_for_data() {
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
+    let hub = fleet.hub.clone();
+    let cluster = fleet.running.member("member1");
+    let commit = waiting_release(&fleet, &deployment("1"), "2s");
+    start_rollout(&fleet, "helm.toolkit.fluxcd.io/v2", "HelmRelease", "web", "{name: all}");
+    let rollout = format!("stagedrollout web -n {HOME}");
+    hub.patch(&rollout, r#"{"spec": {"onFailure": "Undo"}}"#);
+
+    commit(&(deployment("sim-crash") + CLAIM + EXTRA));
+    let messages = format!("get {rollout} -o jsonpath={{.status.conditions[*].message}}");
+    hub.shows(messages, "are back on revision");
+    assert_eq!(cluster.get("cm extra -o jsonpath={.metadata.name}"), "extra");
+
+    let preview = hub.kogge(format!("rollout undo web -n {HOME} --dry-run")).ok();
+    assert!(preview.contains("delete configmap/extra"), "{preview}");
+    assert!(!preview.contains("delete persistentvolumeclaim"), "{preview}");
+    hub.kogge(format!("rollout undo web -n {HOME}")).ok();
+    assert!(!cluster.get("cm -o name").contains("extra"));
+    assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
+    hub.shows("get cluster member1 -o jsonpath={.status.notices[*].name}", "data");
+}
+
+#[test]
+fn next_release_deletes_the_objects_of_an_interrupted_upgrade_except_for_data() {
+    let Some(mut fleet) = Instances::or_skip(&[]) else { return };
+    let commit = waiting_release(&fleet, &deployment("1"), "1h");
+    commit(&(deployment("sim-crash") + CLAIM + EXTRA));
+    fleet.running.member("member1").shows("get deploy web -o yaml", "sim-crash");
+    fleet.running.restart();
+
+    commit(&deployment("3"));
+    let cluster = fleet.running.member("member1");
+    cluster.shows("get deploy web -o yaml", "web:3");
+    cluster.wait_gone("get cm extra");
+    assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
+}
+
+#[test]
+fn uninstall_deletes_an_object_that_a_failed_upgrade_has_dropped() {
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
+    let commit = waiting_release(&fleet, &(deployment("1") + EXTRA), "2s");
+    // Helm deletes the dropped objects only after it has applied all others.
+    commit(&deployment("2").replace("app: web", "app: other"));
+    fleet.hub.shows(format!("get hr web.member1 -n {HOME} -o yaml"), "RetriesExceeded");
+    let cluster = fleet.running.member("member1");
+    assert_eq!(cluster.get("cm extra -o jsonpath={.metadata.name}"), "extra");
+    fleet.hub.delete(format!("hr web -n {HOME}"));
+    cluster.wait_gone("get cm extra");
+}
+
+#[test]
+fn templates_of_a_failed_upgrade_go_with_the_next_release_or_the_remediation() {
+    const FIRST: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: first}}";
+    const INVALID: &str = "\n---\n{apiVersion: v1, kind: Service, metadata: {name: Not_A_Name}}";
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
+    let status = format!("get hr web -n {HOME} -o yaml");
+    let commit = install(&fleet, FIRST, "disableWait: true", "");
+    commit(&format!("{FIRST}\n{CLAIM}{EXTRA}{INVALID}"));
+    hub.shows(&status, "RetriesExceeded");
+    assert_eq!(hub.get("cm extra -o jsonpath={.metadata.name}"), "extra");
+    commit(FIRST);
+    hub.wait_gone("get cm extra");
+
+    let remediation = r#"{"spec": {"upgrade": {"remediation": {"remediateLastFailure": true}}}}"#;
+    hub.patch(format!("hr web -n {HOME}"), remediation);
+    commit(&format!("{FIRST}{EXTRA}{INVALID}"));
+    hub.shows(&status, "RollbackSucceeded");
+    hub.wait_gone("get cm extra");
+    assert_eq!(hub.get("cm first -o jsonpath={.metadata.name}"), "first");
+    assert_eq!(hub.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
+}

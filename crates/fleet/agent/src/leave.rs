@@ -7,10 +7,10 @@ use kogge_api::velero::{BACKUP_ROLE, RESTORE_ROLE};
 use kogge_autoscale::ownership::give_back;
 use kogge_client::{Apply, Client, DeleteOptions, Error};
 use kogge_model::{
-    Resource, object,
-    well_known::{IMPORTED_LABEL, MANAGED_LABEL, RBAC_GROUP},
+    ObjectKey, Resource, object,
+    well_known::{AUTOSCALER_STATE, IMPORTED_LABEL, MANAGED_LABEL, RBAC_GROUP, SYSTEM_NAMESPACE},
 };
-use kogge_sync::fields::paths;
+use kogge_sync::{applied, fields::paths};
 use serde_json::{Value, json};
 
 use crate::{FIELD_MANAGER, Namespaces, instances, inventory, tracked_object::owned_fields};
@@ -30,6 +30,40 @@ pub async fn unmark_in(client: &Client, namespaces: &Namespaces) -> Result<(), E
     let returned = return_pods(client, namespaces).await;
     let revoked = delete_grants(client).await;
     remove_labels(client, namespaces).await.and(returned).and(revoked)
+}
+
+/// Deletes kogge's namespace. If it has the objects of others, such as a release or its history, this
+/// deletes only the agent's state there, and returns the reason.
+pub async fn vacate(client: &Client) -> Result<Option<String>, Error> {
+    let is_own = |live: &Value| {
+        let is_setting =
+            matches!(object::text(live, "/kind"), "ConfigMap" | "Secret" | "ServiceAccount");
+        is_setting && object::name(live).starts_with("kogge")
+            || object::label(live, applied::LABEL).is_some()
+    };
+    let namespace = ObjectKey::new("", "Namespace", "", SYSTEM_NAMESPACE);
+    let kept =
+        kogge_content::reason_to_keep(client, &namespace, &is_own).await.unwrap_or_else(|error| {
+            Some(format!(
+                "namespace {SYSTEM_NAMESPACE} is kept because it could not be read: {}",
+                error.chain()
+            ))
+        });
+    let delete = async |resource: Resource, namespace: &str, name: &str| match client
+        .delete(&resource, namespace, name, &DeleteOptions::default())
+        .await
+    {
+        Err(error) if error.is_not_found() => Ok(()),
+        deleted => deleted,
+    };
+    if kept.is_none() {
+        delete(Resource::namespaces(), "", SYSTEM_NAMESPACE).await?;
+    } else {
+        for name in [inventory::NAME, AUTOSCALER_STATE] {
+            delete(Resource::config_maps(), SYSTEM_NAMESPACE, name).await?;
+        }
+    }
+    Ok(kept)
 }
 
 /// Deletes the roles of `kogge backup grant`, unless the cluster's owner has applied them.

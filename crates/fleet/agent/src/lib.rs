@@ -56,7 +56,7 @@ pub use config::Config;
 pub use gossip::{Announcement, GossipTap, announcement, version as parse_version};
 pub use inventory::{Kind, NAME as INVENTORY, kinds as inventory_kinds, owner};
 pub use kogge_sync::ownership::FIELD_MANAGER;
-pub use leave::{unmark, unmark_in};
+pub use leave::{unmark, unmark_in, vacate};
 pub use namespaces::Namespaces;
 pub use run::{run, run_in};
 pub use services::lost::{HUB_PATIENCE, LostClusters, lost_clusters};

@@ -56,7 +56,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if args.dry_run {
         return Ok(writeln!(
             out,
-            "{name} would leave the fleet; its workloads would keep running"
+            "{name} would leave the fleet; its workloads would keep running, without kogge's labels and the roles of its backups"
         )?);
     }
     if typed.spec.sync_mode == SyncMode::Pull {
@@ -91,13 +91,16 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     // Labels of another hub, or of another Cluster of this hub, must stay.
     let cleaned = match member.filter(|_| !has_other_owner(&typed)) {
         Some(member) => clean(&member).await,
-        None => Ok(()),
+        None => Ok(None),
     };
+    if let Ok(Some(kept)) = &cleaned {
+        writeln!(out, "On {name}, {kept}")?;
+    }
     // The command cannot be repeated without the Cluster, so one failure must not hide the other.
     let steps = [
         ignore_missing(deleted)
             .context(format!("Secret {SYSTEM_NAMESPACE}/{secret} stays on the hub")),
-        cleaned.context("kogge's labels or its account stay there"),
+        cleaned.map(drop).context("kogge's labels or its account stay there"),
     ];
     let rest: Vec<_> =
         steps.into_iter().filter_map(Result::err).map(|it| format!("{it:#}")).collect();
@@ -132,8 +135,8 @@ async fn connect(hub: &Client, cluster: &Value) -> anyhow::Result<Client> {
 }
 
 /// Removes kogge's labels and account from the member. The account goes last, since these requests
-/// use it.
-async fn clean(member: &Client) -> anyhow::Result<()> {
+/// use it. Returns the reason if kogge's namespace stays.
+async fn clean(member: &Client) -> anyhow::Result<Option<String>> {
     kogge_agent::unmark(member).await?;
     Ok(kogge_hub::clean_member(member).await?)
 }

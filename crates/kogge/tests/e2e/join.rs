@@ -268,3 +268,30 @@ fn a_busy_cluster_joins() {
     let member = Member::start(dir.path(), "eu");
     check(&mut join_with(&hub, dir.path(), &Front::serve(&runtime, &member, true)), None);
 }
+
+#[test]
+fn unjoin_keeps_the_namespace_of_kogge_only_for_the_objects_of_others() {
+    let hub = Hub::start(&[]);
+    let member = Member::start(hub.dir(), "eu");
+    let join = |hub: &Hub| {
+        hub.join("eu", &member.api.kubeconfig);
+        member.api.shows("get configmaps -n kogge-system", "kogge-inventory");
+    };
+    join(&hub);
+    let history = "secret sh.helm.release.v1.web.v1 -n kogge-system";
+    member.api.apply(
+        "{apiVersion: v1, kind: Secret, metadata: {name: sh.helm.release.v1.web.v1, namespace: kogge-system}}",
+    );
+    let printed = hub.api.kogge("unjoin eu").ok();
+    member.api.wait_gone("get serviceaccount kogge -n kogge-system");
+    member.api.lacks("clusterrolebinding kogge");
+    member.api.get(history);
+    assert!(printed.contains("namespace kogge-system is kept because it contains"), "{printed}");
+
+    let other = Hub::start(&[]);
+    join(&other);
+    member.api.delete(history);
+    other.api.kogge("unjoin eu").ok();
+    member.api.wait_gone("get namespace kogge-system");
+    member.api.wait_gone("get clusterrolebinding kogge");
+}

@@ -3,11 +3,12 @@
 use kogge_agent::link::ClusterState;
 use kogge_client::{Client, DeleteOptions, Error};
 use kogge_model::{
-    Resource,
+    Resource, object,
     well_known::{MANAGED_LABEL, RBAC_GROUP, SYSTEM_NAMESPACE},
 };
 use kogge_protocol::ACCOUNT;
 use kogge_state::writes::ignore_not_found;
+use serde_json::json;
 
 use super::decide::Remaining;
 
@@ -41,17 +42,47 @@ pub(super) fn from_report(state: Option<&ClusterState>, is_silent: bool) -> Rema
     }
 }
 
-/// Removes the hub's namespace and account from the cluster. The account's rights go last, since
-/// the removal uses them.
-pub async fn clean(member: &Client) -> Result<(), Error> {
-    let namespaces = Resource::namespaces();
+/// Removes the hub's namespace and account from the cluster. Returns the reason if the namespace stays.
+///
+/// The account cannot delete both itself and its rights. So the one that goes second gets the other as
+/// its owner, and Kubernetes deletes it.
+pub async fn clean(member: &Client) -> Result<Option<String>, Error> {
     let bindings =
         Resource::new(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
-    let options = DeleteOptions::default();
-    for (resource, name) in [(namespaces, SYSTEM_NAMESPACE), (bindings, ACCOUNT)] {
-        ignore_not_found(member.delete(&resource, "", name, &options).await)?;
+    let binding = Place { resource: bindings, namespace: "", name: ACCOUNT };
+    let home = Place { resource: Resource::namespaces(), namespace: "", name: SYSTEM_NAMESPACE };
+    match binding.end_with(&home, member).await {
+        // Only an account that a user has made for the hub lacks this right.
+        Err(error) if error.is_forbidden() => {}
+        tied => ignore_not_found(tied)?,
     }
-    Ok(())
+    let kept = kogge_agent::vacate(member).await?;
+    if kept.is_some() {
+        let accounts = Resource::new("", "v1", "ServiceAccount", "serviceaccounts", true);
+        let account = Place { resource: accounts, namespace: SYSTEM_NAMESPACE, name: ACCOUNT };
+        ignore_not_found(account.end_with(&binding, member).await)?;
+    }
+    match member.delete(&binding.resource, "", ACCOUNT, &DeleteOptions::default()).await {
+        // The account has already ended with its namespace.
+        Err(error) if error.is_unauthorized() && kept.is_none() => Ok(None),
+        deleted => ignore_not_found(deleted).map(|()| kept),
+    }
+}
+
+struct Place {
+    resource: Resource,
+    namespace: &'static str,
+    name: &'static str,
+}
+
+impl Place {
+    async fn end_with(&self, owner: &Self, member: &Client) -> Result<(), Error> {
+        let live = member.get(&owner.resource, owner.namespace, owner.name).await?;
+        let reference = json!({"apiVersion": owner.resource.api_version(),
+            "kind": owner.resource.kind, "name": owner.name, "uid": object::uid(&live)});
+        let patch = json!({"metadata": {"ownerReferences": [reference]}});
+        member.merge(&self.resource, self.namespace, self.name, None, &patch).await.map(drop)
+    }
 }
 
 #[cfg(test)]

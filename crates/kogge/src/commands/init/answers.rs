@@ -117,13 +117,16 @@ fn name(text: &str) -> Result<String, String> {
     if is_taken {
         return Err(format!("the namespace {text:?} belongs to Kubernetes, kogge or an add-on"));
     }
+    if text == "kustomization" {
+        return Err("a file of this name would replace the list of the fleet's objects".to_owned());
+    }
     label(text)
 }
 
 /// No error repeats the URL, since it may have a password.
 fn repository(url: &str) -> Result<String, String> {
     let refuse = |why: &str| Err(why.to_owned());
-    let Some((scheme @ ("https" | "http" | "ssh"), rest)) = url.split_once("://") else {
+    let Some((scheme @ ("https" | "ssh"), rest)) = url.split_once("://") else {
         return refuse("must start with https:// or ssh://, as in ssh://git@example.com/ledger");
     };
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -138,6 +141,9 @@ fn repository(url: &str) -> Result<String, String> {
     }
     if host.is_empty() || path.split('/').all(str::is_empty) {
         return refuse("must have a host and a path, as in https://example.com/ledger");
+    }
+    if host.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err()) {
+        return refuse("must have a port after the colon; before the path, replace : by /");
     }
     if path.split('/').any(|it| it == "." || it == "..") {
         return refuse("must not have . or .. in its path");
@@ -179,7 +185,10 @@ mod tests {
 
     #[test]
     fn bad_value_is_refused_with_its_flag_and_the_reason() {
-        check(&NAME, &[("Ledger", "lower-case"), ("../a", "lower-case")]);
+        check(
+            &NAME,
+            &[("Ledger", "lower-case"), ("../a", "lower-case"), ("kustomization", "file")],
+        );
         check(&NAME, &[("kube-a", "belongs"), ("kogge-system", "belongs"), ("velero", "belongs")]);
         check(&GROUP, &[("", "one line"), ("a\nb", "one line"), ("system:masters", "own group")]);
         check(&ENVIRONMENTS, &[("a,,b", "lower-case"), ("a,b,a", "twice"), ("", "lower-case")]);
@@ -188,6 +197,8 @@ mod tests {
             &[
                 ("git@example.com:a/b", "ssh://"),
                 ("file:///srv/a", "https://"),
+                ("http://example.com/a", "https://"),
+                ("ssh://git@example.com:org/a", "replace : by /"),
                 ("https://hunter2@example.com/a", "no login"),
                 ("ssh://git:hunter2@example.com/a", "no login"),
                 ("https://example.com/**", "'*'"),

@@ -12,7 +12,7 @@ use kogge_model::{
 };
 use serde::Serialize;
 
-use crate::{Backup, BackupPhase, Schedule, Source, names, text::shorten};
+use crate::{Backup, BackupPhase, Schedule, Source, names, text::message_line};
 
 /// The time for which any backup protects its source. A Schedule may have longer intervals.
 const SHORTEST_INTERVAL: SignedDuration = SignedDuration::from_hours(24);
@@ -91,7 +91,7 @@ impl BackupSummary {
             warnings: status.warnings,
             volumes_without_data: status.volumes_without_data,
             volumes_with_data: backup.is_of_volumes().then_some(status.volumes_with_data.len()),
-            problem: problems.iter().find(|it| !it.is_empty()).map(|it| shorten(it, 600)),
+            problem: problems.iter().find(|it| !it.is_empty()).map(|it| message_line(it, 600)),
         }
     }
 

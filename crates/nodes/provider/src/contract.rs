@@ -127,5 +127,5 @@ impl Error {
 
 /// Returns a provider's text as one printable line of limited length.
 pub(crate) fn line(message: &str) -> String {
-    printable(&text::cut(message.trim(), LONGEST_MESSAGE, "..."))
+    text::shorten(&printable(message.trim()), LONGEST_MESSAGE)
 }

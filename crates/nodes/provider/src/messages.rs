@@ -66,7 +66,7 @@ pub fn steady(message: &str) -> String {
     let ends = ["Encoded authorization", "(Service:"].iter().filter_map(|it| message.find(it));
     let words = message[..ends.min().unwrap_or(message.len())].split_whitespace();
     let words: Vec<&str> = words.map(|word| if varies(word) { "..." } else { word }).collect();
-    text::cut(words.join(" ").trim_end_matches([':', ' ']), LONGEST, "...")
+    text::shorten(words.join(" ").trim_end_matches([':', ' ']), LONGEST)
 }
 
 /// Whether a word is the id of an instance or a request, a time, or a token. Paths and URLs stay.

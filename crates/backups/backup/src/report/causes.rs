@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Difference, ObjectRef, Problem, text::shorten};
+use crate::{
+    Difference, ObjectRef, Problem,
+    text::{message_line, start_of},
+};
 
 /// The bytes of JSON after which a section takes no further cause. Examples end earlier.
 const CAUSE_BUDGET: usize = 14 << 10;
@@ -58,7 +61,7 @@ impl Cause {
         }
         let more_differences = differences.len().saturating_sub(MOST_DIFFERENCES);
         differences.truncate(MOST_DIFFERENCES);
-        let short = |text: &str| shorten(text, LONGEST_NAME);
+        let short = |text: &str| start_of(text, LONGEST_NAME);
         let example = at.map(|at| {
             let resource = short(&at.resource);
             let namespace = short(&at.namespace);
@@ -69,7 +72,7 @@ impl Cause {
                 more_differences,
             }
         });
-        let message = shorten(&message, LONGEST_MESSAGE);
+        let message = message_line(&message, LONGEST_MESSAGE);
         Self { reason: short(&reason), message, count: 1, examples: example.into_iter().collect() }
     }
 

@@ -22,7 +22,7 @@ use super::{
 use crate::{
     json::{is_empty, remove, set},
     names::BACKUP_NAME_LABEL,
-    text::shorten,
+    text::start_of,
 };
 
 const CONCEALED: &str = "(concealed)";
@@ -193,11 +193,11 @@ impl Comparison<'_> {
         let skipped = backup.as_ref().zip(live.as_ref()).map_or(0, |(a, b)| common_start(a, b));
         let excerpt = |text: String| {
             let dots = if skipped > 0 { "..." } else { "" };
-            shorten(&format!("{dots}{}", &text[skipped..]), LONGEST_VALUE)
+            start_of(&format!("{dots}{}", &text[skipped..]), LONGEST_VALUE)
         };
         let backup = backup.map(excerpt);
         let live = live.map(excerpt);
-        self.differences.push(Difference { path: shorten(path, LONGEST_PATH), backup, live });
+        self.differences.push(Difference { path: start_of(path, LONGEST_PATH), backup, live });
     }
 }
 

@@ -3,6 +3,8 @@
 
 use kogge_agent::link::Propagation;
 use kogge_api::{
+    flux::NOTIFICATION_GROUP,
+    kind::{GIT_REPOSITORY, HELM_REPOSITORY, OCI_REPOSITORY},
     policy::{DELETION_PROTECTED, PROTECTED, unsupported_marks},
     work::ResourceBinding,
 };
@@ -125,12 +127,25 @@ pub(super) fn advise(
         && !super::consent::is_given(object)
         && !binds_role_of_hub(object)
         && policies.select(object).is_none()
+        && !is_login_of_hub(cache, &key)
     {
         let binding = cache.binding(&key).filter(|_| !is_new);
         let is_system = binding.is_none() && !bindings::may_be_template(&key);
         warnings.push(if is_system { unnamed(&key) } else { unselected(&key.kind, binding) });
     }
     warnings
+}
+
+/// Whether a source or a Provider beside it names this Secret. The hub reads it, so no cluster needs it.
+fn is_login_of_hub(cache: &Cache, key: &ObjectKey) -> bool {
+    if !key.group.is_empty() || key.kind != "Secret" {
+        return false;
+    }
+    let sources =
+        [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY].map(|it| it.key(&key.namespace, ""));
+    let providers = ObjectKey::new(NOTIFICATION_GROUP, "Provider", &key.namespace, "");
+    let readers = sources.iter().chain([&providers]).flat_map(|it| cache.with_prefix(it, |_| true));
+    readers.map(|it| it.value()).any(|it| object::text(&it, "/spec/secretRef/name") == key.name)
 }
 
 /// Returns warnings about Karmada's labels and annotations that have no effect.

@@ -369,3 +369,17 @@ fn secret_stays_hidden_in_the_variables_of_a_child() {
         shop.hub.shows("get kustomization child -n kogge-system -o jsonpath={.status}", "Service");
     assert!(!status.contains("hunter2"), "{status}");
 }
+
+#[test]
+fn login_that_only_the_hub_reads_causes_no_warning() {
+    let Some(rig) = Rig::up_or_skip(1) else { return };
+    let hub = rig.hub();
+    hub.delete("clusterpropagationpolicy everywhere");
+    hub.apply(
+        "{apiVersion: notification.toolkit.fluxcd.io/v1beta3, kind: Provider,
+          metadata: {name: chat, namespace: default}, spec: {type: slack, secretRef: {name: chat}}}",
+    );
+    rig.pass_seconds(1);
+    assert_eq!(hub.kubectl("create secret generic chat").err, "");
+    hub.kubectl("create secret generic other").warns("no PropagationPolicy selects this Secret");
+}

@@ -137,7 +137,7 @@ impl Runs {
             report(Progress::Running(started.clone(), begun));
             let result = tokio::select! {
                 result = AssertUnwindSafe(work(rendering)).catch_unwind() => result,
-                () = interrupted => Ok(Err("the hub ended helm, since the HelmRelease has changed".into())),
+                () = interrupted => Ok(Err("the hub ended helm, since a change or an undo has replaced this version".into())),
             };
             measured.finish(outcome(&result));
             let result = result.unwrap_or_else(|_| Err("the hub's task for Helm panicked".into()));

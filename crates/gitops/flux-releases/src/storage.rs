@@ -23,8 +23,14 @@ impl ReleaseController {
                 } else {
                     reason::CLUSTER_NOT_REACHABLE
                 };
+                let names_account = subject.object["spec"]["serviceAccountName"].is_string();
+                let advice = if error.is_forbidden() && !names_account {
+                    "; set spec.serviceAccountName to an account that may deploy there"
+                } else {
+                    ""
+                };
                 let message = format!(
-                    "could not read Helm's Secrets on {}: {}",
+                    "could not read Helm's Secrets on {}: {}{advice}",
                     subject.to.place, error.fault
                 );
                 return Err(Obstacle::new(why, message).into());

@@ -45,7 +45,7 @@ enum Command {
     /// The hub refuses them at once, and ends their watches, logs and shells. To list the
     /// revocations: kubectl get configmaps -n kogge-system -l kogge.dev/revoked -o yaml
     Revoke(revoke::Args),
-    /// The same as `kogge recovery end`
+    /// The same as `kogge recovery end`. DELETES the objects on clusters that the hub lacks
     #[command(hide = true)]
     Recovered(recovery::End),
 }

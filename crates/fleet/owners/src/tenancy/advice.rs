@@ -67,7 +67,9 @@ fn lacks(identity: &Identity, refused: &[(Action<'_>, Remedy)]) -> Vec<String> {
         let advice = match remedy {
             Remedy::TenantRole => run(bind_tenant(home, account)),
             Remedy::Role => run(grant(home, account, namespace, needed, &resources)),
-            Remedy::Decision(effect) => format!("do not grant this lightly: {effect}"),
+            Remedy::Decision(effect) => {
+                format!("only an admin can grant this, and should not do so lightly: {effect}")
+            }
         };
         let scope = match namespace {
             "" => "the whole fleet".to_owned(),

@@ -175,7 +175,7 @@ fn find_conflict<'a>(
         if to.is_copy(&live) {
             return Err(format!(
                 "{} has {key}, which a policy has placed on {} from the hub's template of that \
-                 name; remove it from one of them",
+                 name; remove it from the chart or the directory, or delete that template",
                 named(me),
                 to.place
             ));

@@ -77,6 +77,8 @@ pub struct RolloutController {
     reports: Reports,
     /// The rollouts whose objects may differ from their newest revision.
     outdated: Mutex<BTreeSet<ObjectKey>>,
+    /// The rollouts that a recovery has brought back. Their parents may run without having instances.
+    recovered: Mutex<BTreeSet<ObjectKey>>,
     /// The time of the first decision.
     started: OnceLock<Timestamp>,
     /// `None` in a controller that only answers the questions of plans.
@@ -99,6 +101,7 @@ impl RolloutController {
             policies,
             reports,
             outdated: Mutex::default(),
+            recovered: Mutex::default(),
             started: OnceLock::new(),
             sources: None,
             comparisons: Mutex::default(),
@@ -244,6 +247,14 @@ impl Controller for RolloutController {
     /// Records the rollouts whose objects may have changed.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
+        if is_rollout(&key.group, &key.kind) {
+            let mut recovered = locks::lock(&self.recovered);
+            if change.object.is_none() {
+                recovered.remove(key);
+            } else if self.hub.recovery.is_active() {
+                recovered.insert(key.clone());
+            }
+        }
         let is_input = rollouts::may_be_staged(key)
             || bindings::is_binding(key)
             || key.is_namespace()
@@ -302,7 +313,11 @@ impl Controller for RolloutController {
         let compare_again = || _ = locks::lock(&self.outdated).insert(key.clone());
         let mut present = is_outdated.then(|| self.snapshot(&rollout));
         if let Some(now) = &mut present {
-            if rollout.status.revision != 0 && self.awaits_owner(&rollout, now) {
+            if rollout.status.revision == 0 {
+                if self.withhold_new_parents(&rollout, now) {
+                    compare_again();
+                }
+            } else if self.awaits_owner(&rollout, now) {
                 compare_again();
                 return Ok(Some(Self::DEBOUNCE));
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_engine::cache::Object;
 use kogge_flux::stages;
-use kogge_model::{ObjectKey, object, text::first_lines, well_known::UNSTAGED_HOOKS};
+use kogge_model::{ObjectKey, locks, object, text::first_lines, well_known::UNSTAGED_HOOKS};
 use kogge_owners::switch;
 use kogge_placement::overrides::OverridePolicy;
 use kogge_state::{
@@ -78,6 +78,20 @@ impl RolloutController {
             Some((key, Version::of(written)))
         });
         Revision::new(objects, policies.collect()).with_checks(checks.collect())
+    }
+
+    /// Takes the parents without instances out of a first revision, which reaches all stages at once. The next
+    /// revision then has them. Returns whether there were any.
+    pub(super) fn withhold_new_parents(&self, rollout: &Rollout, first: &mut Revision) -> bool {
+        if locks::lock(&self.recovered).contains(&rollout.key) {
+            return false;
+        }
+        let is_new_parent = |key: &ObjectKey, version: &mut Version| {
+            version.is_new
+                && !version.has_binding
+                && policies::is_parent_kind(&key.group, &key.kind)
+        };
+        first.objects.extract_if(.., is_new_parent).count() > 0
     }
 
     /// `known` is its version in the newest revision.

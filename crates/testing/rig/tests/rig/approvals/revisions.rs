@@ -219,3 +219,19 @@ fn first_release_of_a_team_waits_even_if_it_arrives_with_the_rollout() {
     reports(&shop, WAITS);
     assert_eq!(names(&shop, "deployments"), ["web", ""]);
 }
+
+#[test]
+fn first_release_waits_even_if_its_parent_is_older_than_the_rollout() {
+    let shop = Shop::on(kogge_rig::Rig::up(2), &[("app", web("1"))]);
+    shop.hub.apply(
+        policy("app", "clusterNames: [none]", "") + &kustomization("app", "shop", "app", ""),
+    );
+    shop.rig.pass_seconds(15);
+    let rollout = format!(
+        "{{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {{name: all}},
+          spec: {{stages: [{{{CANARY}}}, {{name: production, approval: true}}]}}}}\n"
+    );
+    shop.hub.apply(rollout + &policy("app", "", ""));
+    reports(&shop, WAITS);
+    assert_eq!(names(&shop, "deployments"), ["web", ""]);
+}

@@ -2,7 +2,7 @@
 
 use kogge_rig::{
     Rig,
-    instances::{config_map, kustomization},
+    instances::{config_map, kustomization, policy},
 };
 use serde_json::json;
 
@@ -317,4 +317,28 @@ fn restored_instance_reports_a_long_wait_for_its_writer() {
     shop.commit("v1", &web("2"));
     shop.rig.pass_seconds(60);
     assert_eq!(tags(&shop), ["2", "2"]);
+}
+
+#[test]
+fn parent_that_returns_with_its_rollout_needs_no_approval() {
+    if !has_programs() {
+        return;
+    }
+    let mut shop = Shop::on(Rig::up(2), &[("app", web("1"))]);
+    shop.rig.pass_seconds(15);
+    let backup = shop.rig.copy_store();
+    let rollout =
+        "{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {name: all},
+        spec: {stages: [{name: all, approval: true}]}}\n";
+    let all =
+        rollout.to_owned() + &policy("app", "", "") + &kustomization("app", "shop", "app", "");
+    shop.hub.apply(&all);
+    reports(&shop, "waits for an approval");
+    shop.hub.kogge(APPROVE).ok();
+    reports(&shop, "is on all stages");
+    shop.rig.recover(backup);
+    shop.hub.apply(&all);
+    shop.rig.pass_seconds(20);
+    shop.hub.kogge("identity recovered --force").ok();
+    reports(&shop, "revision 1 is on all stages");
 }

@@ -104,9 +104,9 @@ fn renders(stored: &Stored) -> impl Fn(&ObjectKey) -> bool + use<> {
     let all: Vec<ObjectKey> = stored.objects().iter().map(ObjectKey::of).collect();
     let default = stored.namespace.clone();
     move |live| {
-        all.iter().any(|it| {
-            let namespace = if it.namespace.is_empty() { &default } else { &it.namespace };
-            (&it.group, &it.kind, &it.name) == (&live.group, &live.kind, &live.name)
+        all.iter().any(|key| {
+            let namespace = if key.namespace.is_empty() { &default } else { &key.namespace };
+            (&key.group, &key.kind, &key.name) == (&live.group, &live.kind, &live.name)
                 && (live.namespace.is_empty() || live.namespace == *namespace)
         })
     }

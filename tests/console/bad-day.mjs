@@ -105,6 +105,9 @@ test("a team's on-call duty finds its fault, reads its objects and approves", as
     await ledger.locator(".leaves a", { hasText: name }).last().click();
     await shows(ledger, "h1", name);
   }
+  await shows(await teams.signIn(browser, "shop", "/ui/"), ".alarm.urgent", /shop is down.*stage production/s);
+  await ledger.goto(application("HelmRelease", "ledger"));
+  await shows(ledger, ".node.bad", /staging.*fails on member1/s);
   const search = await teams.signIn(browser, "search", rollout("search"));
   await search.getByRole("link", { name: "Approve" }).click();
   await shows(search, ".confirm ins", "shop/search:1.1");

@@ -187,6 +187,10 @@ pub struct StageStatus {
     pub revision: u32,
     /// Number of its clusters.
     pub clusters: usize,
+    /// Names of its clusters. The last stage has all other clusters, and names none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name of a cluster."))]
+    pub names: Vec<String>,
     /// Clusters that wait for their turn, each with the revision that it keeps.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(each("A revision."))]

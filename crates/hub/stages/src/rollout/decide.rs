@@ -31,7 +31,9 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         let revision = before.revision_of(name);
         let own = clusters.iter().map(|it| (it.clone(), before.revision_on(name, it)));
         let waiting = own.filter(|(_, current)| *current != revision).collect();
-        StageStatus { name: name.clone(), revision, clusters: clusters.len(), waiting }
+        let is_last = spec.stages.last().is_some_and(|last| last.name == *name);
+        let names = if is_last { Vec::new() } else { clusters.clone() };
+        StageStatus { name: name.clone(), revision, clusters: clusters.len(), names, waiting }
     });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
     release_passed(seen, &mut status);

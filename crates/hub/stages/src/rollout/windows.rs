@@ -140,7 +140,13 @@ fn hold(rollout: &Rollout, closed: &[&str], clusters: usize, now: Timestamp) -> 
         observed_generation: rollout.metadata.generation,
         phase,
         revision: waiting.values().copied().fold(before.revision, u32::max),
-        stages: vec![StageStatus { name: name.clone(), revision: 0, clusters, waiting }],
+        stages: vec![StageStatus {
+            name: name.clone(),
+            revision: 0,
+            clusters,
+            names: Vec::new(),
+            waiting,
+        }],
         ..before.clone()
     };
     set_condition(

@@ -71,13 +71,26 @@ impl Rollout {
             && self.spec.selects(&template)
     }
 
-    pub fn stage_of(&self, cluster: &Cluster) -> Option<&str> {
-        Some(&self.spec.stages[self.spec.stage_of(cluster)?].name)
+    /// `cluster` is `None` for a user who may not list clusters.
+    pub fn stage_of(&self, name: &str, cluster: Option<&Cluster>) -> Option<&str> {
+        Some(&self.spec.stages[self.index_of(name, cluster)?].name)
+    }
+
+    fn index_of(&self, name: &str, cluster: Option<&Cluster>) -> Option<usize> {
+        if let Some(cluster) = cluster {
+            return self.spec.stage_of(cluster);
+        }
+        let (last, earlier) = self.status.stages.split_last()?;
+        let named = earlier.iter().find(|it| it.names.iter().any(|own| own == name));
+        // An older hub names no clusters.
+        let are_named = earlier.iter().all(|it| it.names.len() == it.clusters);
+        let stage = named.or(are_named.then_some(last))?;
+        self.spec.stages.iter().position(|it| it.name == stage.name)
     }
 
     /// Whether a cluster is in the last stage, and so is production. `None` if there is only one stage.
-    pub fn is_last(&self, cluster: &Cluster) -> Option<bool> {
-        let stage = self.spec.stage_of(cluster).filter(|_| self.spec.stages.len() > 1)?;
+    pub fn is_last(&self, name: &str, cluster: Option<&Cluster>) -> Option<bool> {
+        let stage = self.index_of(name, cluster).filter(|_| self.spec.stages.len() > 1)?;
         Some(stage >= self.last_stage.max(1))
     }
 
@@ -198,6 +211,20 @@ mod tests {
             json!([{"name": "staging", "clusters": 1}, {"name": "live", "clusters": 2}]);
         let rollout = Rollout::of(&json!({"metadata": {}, "spec": {}, "status": status}));
         assert_eq!([0, 1].map(|it| rollout.state_of_stage(it).text), want);
+    }
+
+    #[test]
+    fn status_has_the_stage_of_a_cluster_that_the_user_cannot_read() {
+        let stages_with = |names: &[&str]| {
+            let staging = json!({"name": "staging", "targetCluster": {"clusterNames": ["a"]}});
+            let stages = json!([{"name": "staging", "clusters": 1, "names": names},
+                {"name": "live", "clusters": 2}]);
+            let rollout = Rollout::of(&json!({"metadata": {}, "status": {"stages": stages},
+                "spec": {"stages": [staging, {"name": "live"}]}}));
+            ["a", "b"].map(|it| rollout.is_last(it, None))
+        };
+        assert_eq!(stages_with(&["a"]), [Some(false), Some(true)]);
+        assert_eq!(stages_with(&[]), [None, None]);
     }
 
     #[test]

@@ -28,6 +28,9 @@ pub fn steps(
     source: Option<&ObjectKey>,
     clusters: &[&OnCluster],
 ) -> Vec<Branch> {
+    let has_unplaced_failure = clusters
+        .iter()
+        .any(|it| it.state == State::Unhealthy && catalog.stage_of(rollout, &it.name).is_none());
     let step = |(index, stage): (usize, &StageStatus)| {
         let is_member = |name: &str| catalog.stage_of(rollout, name) == Some(&stage.name);
         let with = |state: State| -> BTreeSet<&str> {
@@ -35,6 +38,9 @@ pub fn steps(
             found.map(|it| it.name.as_str()).collect()
         };
         let mut state = rollout.state_of_stage(index);
+        if state.tone == Tone::Busy {
+            state = rollout.state_with(has_unplaced_failure);
+        }
         // A stage may have passed before its pods failed.
         for (health, words) in [(State::Unhealthy, "fails on"), (State::Unknown, "no report from")]
         {

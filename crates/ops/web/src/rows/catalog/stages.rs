@@ -10,14 +10,13 @@ use super::{Application, Catalog};
 use crate::rows::{Owner, Rollout, Status, Tone, Workload, owner::Role, rollout::Selectable};
 
 impl Catalog {
-    /// The stage of a cluster. `None` for a user who may not list clusters.
     pub fn stage_of<'a>(&self, rollout: &'a Rollout, cluster: &str) -> Option<&'a str> {
-        rollout.stage_of(self.staged_clusters.get(cluster)?)
+        rollout.stage_of(cluster, self.staged_clusters.get(cluster))
     }
 
     /// Whether a cluster is in the last of several stages.
     pub fn is_last(&self, rollout: &Rollout, cluster: &str) -> Option<bool> {
-        rollout.is_last(self.staged_clusters.get(cluster)?)
+        rollout.is_last(cluster, self.staged_clusters.get(cluster))
     }
 
     pub fn rollout_of_workload(&self, workload: &Workload) -> Option<&Arc<Rollout>> {

@@ -23,6 +23,11 @@ impl Field {
         self.new = Value::Null;
         self.hidden = true;
     }
+
+    /// The line that replaces the values of a hidden field.
+    pub fn hidden_line(&self) -> Option<String> {
+        self.hidden.then(|| format!("{}: changed (hidden, since it may be a secret)", self.path))
+    }
 }
 
 /// Returns the fields that differ. Items of a list are matched by name if they have one, and else

@@ -245,8 +245,8 @@ fn change(change: &Change) -> Vec<String> {
 
 fn field(field: &Field) -> Vec<String> {
     let path = &field.path;
-    if field.hidden {
-        return vec![format!("{path}: changed (hidden, since it may be a secret)")];
+    if let Some(line) = field.hidden_line() {
+        return vec![line];
     }
     let lines = changed_lines(&field.old, &field.new);
     if !lines.is_empty() {

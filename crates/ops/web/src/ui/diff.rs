@@ -101,11 +101,8 @@ fn change(change: &Change, places: &[&str]) -> Markup {
 
 /// The path, and the lines of the value that differ.
 fn field(field: &Field) -> Vec<(ChangeTag, String)> {
-    if field.hidden {
-        return vec![(
-            ChangeTag::Equal,
-            format!("{}: changed (hidden, since it may be a secret)", field.path),
-        )];
+    if let Some(line) = field.hidden_line() {
+        return vec![(ChangeTag::Equal, line)];
     }
     let [old, new] = [&field.old, &field.new].map(|value| match value {
         Value::Null => String::new(),

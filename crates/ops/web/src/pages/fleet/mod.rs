@@ -21,7 +21,7 @@ use crate::{
     rows::{
         Catalog, Cluster, Event, Hold, Owner, Status, Tone, Usage, Workload, alarms, all_holds,
     },
-    text::start_of,
+    text::shorten,
     ui::{
         Page, Section,
         parts::{self, card, figure, tone_bar},
@@ -182,8 +182,8 @@ async fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
                         a href=[link] { (it.subject.kind.to_lowercase()) "/" (it.subject.name) }
                         " "
                         (it.reason)
-                        small title=(it.message) {
-                            (start_of(it.message.lines().next().unwrap_or_default(), 120))
+                        small.whole title=(it.message) {
+                            (shorten(it.message.lines().next().unwrap_or_default(), 200))
                         }
                     }
                     (parts::age(&it.time.to_string(), visit.now))

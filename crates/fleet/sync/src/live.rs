@@ -24,6 +24,24 @@ use crate::{
     pod::runs_once,
 };
 
+/// The kinds whose objects of instances the fleet view has: the group, the resource and the kind.
+pub const READ_THROUGH: [(&str, &str, &str); 10] = [
+    ("", "configmaps", "ConfigMap"),
+    ("", "persistentvolumeclaims", "PersistentVolumeClaim"),
+    ("", "services", "Service"),
+    ("apps", "daemonsets", "DaemonSet"),
+    ("apps", "deployments", "Deployment"),
+    ("apps", "statefulsets", "StatefulSet"),
+    ("batch", "cronjobs", "CronJob"),
+    ("batch", "jobs", "Job"),
+    ("gateway.networking.k8s.io", "gateways", "Gateway"),
+    ("networking.k8s.io", "ingresses", "Ingress"),
+];
+
+pub fn is_read_through(group: &str, kind: &str) -> bool {
+    READ_THROUGH.iter().any(|(own_group, _, own_kind)| (*own_group, *own_kind) == (group, kind))
+}
+
 /// The most objects in a [`LiveReport`].
 pub const MAX_LISTED: usize = 200;
 

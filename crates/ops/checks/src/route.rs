@@ -1,6 +1,7 @@
 //! Writes a command so that the reader of a report can run it.
 
 use kogge_model::command;
+use kogge_sync::live::is_read_through;
 
 use crate::finding::{Command, OnObject};
 
@@ -18,19 +19,6 @@ pub enum Route {
 
 /// The kinds that the fleet view has for every cluster.
 const VIEWED: [&str; 4] = ["EndpointSlice", "Node", "Pod", "ReplicaSet"];
-
-/// The kinds that the fleet view has if an instance has applied the object.
-const OF_INSTANCES: [&str; 9] = [
-    "ConfigMap",
-    "CronJob",
-    "DaemonSet",
-    "Deployment",
-    "Ingress",
-    "Job",
-    "PersistentVolumeClaim",
-    "Service",
-    "StatefulSet",
-];
 
 impl Route {
     /// Returns `None` if the reader cannot run the command on that cluster.
@@ -56,6 +44,8 @@ impl Route {
 fn is_in_view(command: &OnObject, is_of_instance: bool) -> bool {
     let kind = command.object.kind.as_str();
     let reads = ["describe", "get", "logs", "rollout status"].contains(&command.verb.as_str());
-    reads && (VIEWED.contains(&kind) || is_of_instance && OF_INSTANCES.contains(&kind))
+    reads
+        && (VIEWED.contains(&kind)
+            || is_of_instance && is_read_through(&command.object.group, kind))
         || command.verb == "delete" && kind == "Pod"
 }

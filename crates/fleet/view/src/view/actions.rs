@@ -164,8 +164,10 @@ fn is_restart(info: &RequestInfo, request: &Request<Bytes>) -> bool {
 }
 
 fn refusal(info: &RequestInfo, owner: &ObjectKey) -> Failure {
+    let restart =
+        if info.group == "apps" { "; the fleet allows only kubectl rollout restart" } else { "" };
     Failure::forbidden(format!(
-        "{} belongs to {}, so change it in that object's source; the fleet allows only kubectl rollout restart",
+        "{} belongs to {}, so change it in that object's source{restart}",
         name_of(info),
         instances::title(owner)
     ))

@@ -1,4 +1,4 @@
-//! Get, list and watch for the objects of instances, and the errors that lead users to their names.
+//! Get, list and watch for the objects of instances.
 //!
 //! Programs that manage templates must never meet these objects. So a list has them only if it is a
 //! table, or if it selects a cluster or a name with one.
@@ -20,7 +20,7 @@ use super::{
     responses::{self, MAX_OBJECT},
 };
 
-const MOST_NAMED: usize = 5;
+pub(super) const MOST_NAMED: usize = 5;
 
 /// These commands of kubectl only work on objects that run.
 const INSPECTING: [&str; 8] =
@@ -76,20 +76,33 @@ impl FleetView {
             return BTreeSet::new();
         }
         let Some(name) = name else {
-            return instances::clusters_with_kind(&self.cache, &resource.group, &resource.kind);
+            let listed =
+                instances::clusters_with_kind(&self.cache, &resource.group, &resource.kind);
+            return &listed | &self.with_unlisted(request);
         };
         if is_namespace(info) {
             return instances::clusters_with_namespace(&self.cache, name);
         }
-        let plain = named.map_or(name, |(plain, _)| plain);
-        let key = ObjectKey::new(
-            &resource.group,
-            &resource.kind,
-            request.namespace().unwrap_or(""),
-            plain,
-        );
-        let clusters = instances::owners(&self.cache, &key).into_iter().map(|(cluster, _)| cluster);
-        clusters.filter(|cluster| named.is_none_or(|(_, wanted)| wanted == cluster)).collect()
+        let Some((plain, cluster)) = named else { return BTreeSet::new() };
+        let mut clusters = self.with_listed(request, plain);
+        // A program that looks for a template of this name must not depend on the cluster.
+        if is_shown(info) {
+            clusters.extend(self.with_unlisted(request));
+        }
+        clusters.retain(|it| it == cluster);
+        clusters
+    }
+
+    /// The clusters whose instances name an object of the request's kind and namespace.
+    pub(super) fn with_listed(&self, request: &ViewRequest<'_>, name: &str) -> BTreeSet<String> {
+        let resource = request.resource;
+        let namespace = request.namespace().unwrap_or_default();
+        let key = ObjectKey::new(&resource.group, &resource.kind, namespace, name);
+        instances::owners(&self.cache, &key).into_iter().map(|(cluster, _)| cluster).collect()
+    }
+
+    pub(super) fn with_unlisted(&self, request: &ViewRequest<'_>) -> BTreeSet<String> {
+        instances::clusters_with_unlisted(&self.cache, &request.resource.kind, request.namespace())
     }
 
     /// `None` if the request is for no object of an instance after all.
@@ -114,15 +127,8 @@ impl FleetView {
         if is_namespace(info) {
             return only_on_clusters(info, name, &clusters).map(Some);
         }
-        if let Some((plain, cluster)) =
-            names::split(name).filter(|(_, cluster)| clusters.contains(*cluster))
-        {
-            return self.get_of_instance(request, plain, cluster).await;
-        }
-        let mut failure = Failure::not_found(&info.group, &info.resource, name);
-        let names = list(clusters.iter().map(|it| format!("{name}.{it}")), MOST_NAMED);
-        failure.message.push_str(&format!(" on the hub, but instances run {names}"));
-        Err(failure)
+        let Some((plain, cluster)) = names::split(name) else { return Ok(None) };
+        self.get_of_instance(request, plain, cluster).await
     }
 
     /// `kubectl describe service/web.eu` selects its EndpointSlices by that name, and they have the plain one.
@@ -157,7 +163,7 @@ impl FleetView {
         ))
     }
 
-    async fn get_of_instance(
+    pub(super) async fn get_of_instance(
         &self,
         request: ViewRequest<'_>,
         name: &str,

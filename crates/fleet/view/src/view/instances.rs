@@ -15,33 +15,20 @@ use kogge_api::{
 use kogge_apiserver::RequestInfo;
 use kogge_engine::cache::{Cache, Object};
 use kogge_model::{ObjectKey, object};
-use kogge_sync::{inventory::Id, live::owner_labels, ownership};
+pub(super) use kogge_sync::live::is_read_through;
+use kogge_sync::{
+    inventory::Id,
+    live::{READ_THROUGH, owner_labels},
+    ownership,
+};
 use serde_json::Value;
-
-/// The group, the resource and the kind.
-const KINDS: [(&str, &str, &str); 10] = [
-    ("", "configmaps", "ConfigMap"),
-    ("", "persistentvolumeclaims", "PersistentVolumeClaim"),
-    ("", "services", "Service"),
-    ("apps", "daemonsets", "DaemonSet"),
-    ("apps", "deployments", "Deployment"),
-    ("apps", "statefulsets", "StatefulSet"),
-    ("batch", "cronjobs", "CronJob"),
-    ("batch", "jobs", "Job"),
-    ("gateway.networking.k8s.io", "gateways", "Gateway"),
-    ("networking.k8s.io", "ingresses", "Ingress"),
-];
 
 /// The kind of a user's request, if objects of instances may answer it.
 pub(super) fn kind_of(info: &RequestInfo) -> Option<&'static str> {
-    let found = KINDS
+    let found = READ_THROUGH
         .iter()
         .find(|(group, resource, _)| (*group, *resource) == (&info.group, &info.resource));
     found.filter(|_| !info.is_local).map(|(_, _, kind)| *kind)
-}
-
-pub(super) fn is_read_through(group: &str, kind: &str) -> bool {
-    KINDS.iter().any(|(own_group, _, own_kind)| (*own_group, *own_kind) == (group, kind))
 }
 
 /// The instances whose status has a text, each with its cluster. An id is in the inventory, or in
@@ -61,6 +48,29 @@ pub(super) fn clusters_with_kind(cache: &Cache, group: &str, kind: &str) -> BTre
         .into_iter()
         .map(|(cluster, _)| cluster)
         .collect()
+}
+
+/// The clusters on which releases may have objects of a kind that no status names: hooks, and the
+/// objects of a first install or of a running upgrade. Only their labels tell.
+pub(super) fn clusters_with_unlisted(
+    cache: &Cache,
+    kind: &str,
+    namespace: Option<&str>,
+) -> BTreeSet<String> {
+    let namespace = namespace.map(|it| format!("\"{it}\""));
+    let may_have = |(_, stored): &(ObjectKey, Object)| {
+        stored.mentions(INSTANCE_HOME)
+            && namespace.as_ref().is_none_or(|it| stored.mentions(it))
+            && (kind == "Job"
+                || stored.mentions(r#""awaits":"Helm""#)
+                || !stored.mentions(r#""inventory":"#))
+    };
+    // Most clusters lack the kind Gateway, and would only cause warnings.
+    if kind == "Gateway" {
+        return BTreeSet::new();
+    }
+    let releases = cache.all(HELM_RELEASE.group, HELM_RELEASE.name).into_iter().filter(may_have);
+    releases.filter_map(|(key, _)| Some(key.name.rsplit_once('.')?.1.to_owned())).collect()
 }
 
 /// The clusters on which instances have objects in a namespace.

@@ -5,12 +5,15 @@
 //!
 //! Reading order: `names` (pure), `reads`, `mirrors` and the `feed` of each cluster, `metrics`;
 //! `actions` and the `changes` that they allow (pure). `responses` parses the clusters' answers,
-//! and `budget` limits their memory. `instances` and `instance_reads` add the workloads of instances.
+//! and `budget` limits their memory. `instances` and `instance_reads` add the workloads of instances,
+//! `hints` leads users to their names, and `claims` relates pods to their PVCs.
 
 mod actions;
 mod budget;
 mod changes;
+mod claims;
 mod feed;
+mod hints;
 mod instance_reads;
 mod instances;
 mod metrics;
@@ -126,7 +129,11 @@ pub fn may_serve(info: &RequestInfo) -> bool {
 /// Whether a read may need the objects of instances, which only the leader can get.
 pub fn may_read_instances(cache: &Cache, info: &RequestInfo) -> bool {
     let has_instances = || match instances::kind_of(info) {
-        Some(kind) => !instances::clusters_with_kind(cache, &info.group, kind).is_empty(),
+        Some(kind) => {
+            !instances::clusters_with_kind(cache, &info.group, kind).is_empty()
+                || !instances::clusters_with_unlisted(cache, kind, info.namespace.as_deref())
+                    .is_empty()
+        }
         None => {
             !instances::clusters_with_namespace(cache, info.name.as_deref().unwrap_or_default())
                 .is_empty()

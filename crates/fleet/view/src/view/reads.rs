@@ -22,9 +22,10 @@ use crate::access::ClusterApi;
 const COLUMN: LabelColumn = LabelColumn { name: "Cluster", label: CLUSTER_LABEL, absent: "<hub>" };
 
 /// Kinds that objects of the view refer to. `kubectl drain` gets the DaemonSet of a pod, and
-/// `kubectl describe node` the Lease of a node.
-const REFERENCED: [(&str, &str); 8] = [
+/// `kubectl describe node` the Lease of a node. A quota has its usage only on its cluster.
+const REFERENCED: [(&str, &str); 9] = [
     ("", "replicationcontrollers"),
+    ("", "resourcequotas"),
     ("", "services"),
     ("apps", "daemonsets"),
     ("apps", "deployments"),
@@ -43,28 +44,18 @@ const LISTED: usize = 100;
 
 impl View for FleetView {
     fn serves(&self, request: &ViewRequest<'_>) -> bool {
-        self.is_about_clusters(request.info) || !self.with_instances(request).is_empty()
+        self.is_about_clusters(request.info)
+            || !self.with_instances(request).is_empty()
+            || self.may_hint(request)
     }
 
     fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
         Box::pin(async move {
-            let clusters = self.with_instances(&request);
-            if !clusters.is_empty()
-                && let Some(reading) = self.read_instances(request, clusters).await?
-            {
-                return Ok(reading);
+            let reading = self.read_clusters(request).await?;
+            if matches!(reading.source, Source::Store) && self.may_hint(&request) {
+                self.hint(request).await?;
             }
-            if !self.is_about_clusters(request.info) {
-                return Ok(Reading::default());
-            }
-            if let Some(reading) = self.endpoints_of_instance(request).await? {
-                return Ok(reading);
-            }
-            let reading = match request.info.name {
-                Some(_) => self.get(request).await?,
-                None => self.list(request).await?,
-            };
-            Ok(Reading { column: Some(COLUMN), ..reading })
+            Ok(reading)
         })
     }
 
@@ -78,6 +69,26 @@ impl View for FleetView {
 }
 
 impl FleetView {
+    async fn read_clusters(&self, request: ViewRequest<'_>) -> Result<Reading, Failure> {
+        let clusters = self.with_instances(&request);
+        if !clusters.is_empty()
+            && let Some(reading) = self.read_instances(request, clusters).await?
+        {
+            return Ok(reading);
+        }
+        if !self.is_about_clusters(request.info) {
+            return Ok(Reading::default());
+        }
+        if let Some(reading) = self.endpoints_of_instance(request).await? {
+            return Ok(reading);
+        }
+        let reading = match request.info.name {
+            Some(_) => self.get(request).await?,
+            None => self.with_claims_of_instances(&request, self.list(request).await?),
+        };
+        Ok(Reading { column: Some(COLUMN), ..reading })
+    }
+
     fn is_about_clusters(&self, info: &RequestInfo) -> bool {
         is_viewed(info) || is_reference(info) && self.locate(info).is_some()
     }

@@ -161,6 +161,16 @@ impl Mirror {
 pub struct MirrorReader(Arc<Mirror>);
 
 impl MirrorReader {
+    /// The present objects of a namespace, for a view that changes them for one request.
+    pub fn in_namespace(&self, namespace: &str) -> Vec<Value> {
+        let resource = &self.0.resource;
+        let prefix = resource.range(Some(namespace));
+        let query = RangeQuery { prefix, after: None, limit: 0, at: None };
+        let entries = self.store().range(&query).unwrap_or_default().entries;
+        let served = entries.iter().map(|it| resource.served(&it.value, it.modified));
+        served.filter_map(|it| serde_json::from_slice(&it).ok()).collect()
+    }
+
     pub(crate) fn store(&self) -> &Arc<dyn Store> {
         &self.0.merged
     }

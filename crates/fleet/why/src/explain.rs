@@ -52,6 +52,9 @@ pub struct Explanation {
     /// The clusters whose connection to the hub goes through a relay.
     #[serde(skip)]
     pub routes: Vec<String>,
+    /// Commands that print the logs of failing pods. The caller adds them, by [`crate::logs`].
+    #[serde(skip)]
+    pub logs: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -121,6 +124,7 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
         placed: placement(observed, &typed),
         failover: moves.map(|it| it.message.clone()),
         dns: Vec::new(),
+        logs: Vec::new(),
         routes: relays.map(|it| it.message.clone()).collect(),
         waits_for: typed
             .volume_claims

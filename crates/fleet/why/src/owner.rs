@@ -3,8 +3,16 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_api::work::ResourceBinding;
-use kogge_model::text::count;
+use kogge_api::{
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+    work::ResourceBinding,
+};
+use kogge_model::{
+    ObjectKey, command,
+    object::{items, text},
+    text::count,
+};
+use serde_json::Value;
 
 use crate::{
     Explanation, Observed, OnCluster, State,
@@ -23,7 +31,8 @@ pub fn explain_owner(
     if clusters.is_empty() {
         return Explanation {
             summary: "is applied by the hub, and not by instances".to_owned(),
-            placed: "as templates, of which you see none on a cluster".to_owned(),
+            placed: written_owners(&observed.object)
+                .unwrap_or_else(|| "as templates, of which you see none on a cluster".to_owned()),
             ..own
         };
     }
@@ -32,6 +41,23 @@ pub fn explain_owner(
     let placed = bindings.iter().filter(|it| !it.spec.clusters.is_empty()).count();
     let placed = format!("as templates: policies place {}", count(placed, "object"));
     Explanation { state, summary, placed, clusters, ..own }
+}
+
+/// Leads to the HelmReleases and Kustomizations in an inventory, which have clusters of their own.
+fn written_owners(owner: &Value) -> Option<String> {
+    let entries = items(owner, "/status/inventory/entries").iter();
+    let keys = entries.filter_map(|it| match text(it, "/id").split('_').collect::<Vec<_>>()[..] {
+        [namespace, name, group, kind] => Some(ObjectKey::new(group, kind, namespace, name)),
+        _ => None,
+    });
+    let own = ObjectKey::of(owner);
+    let is_owner = |it: &ObjectKey| HELM_RELEASE.matches(it) || KUSTOMIZATION.matches(it);
+    let written: Vec<_> = keys.filter(|it| is_owner(it) && *it != own).collect();
+    let ObjectKey { kind, namespace, name, .. } = written.first()?;
+    let others =
+        if written.len() > 1 { format!(" and {} more", written.len() - 1) } else { String::new() };
+    let why = command!("kogge why {}/{} -n {}", kind.to_lowercase(), name, namespace);
+    Some(format!("by the {kind} {name}{others} that it writes; for the clusters, run: {why}"))
 }
 
 fn worst_on_each_cluster(bindings: &[ResourceBinding]) -> Vec<OnCluster> {

@@ -32,6 +32,7 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
     let waiting = explanation.waiting_pods.iter().map(WaitingPods::text);
     lines.extend(waiting.map(|it| line("nodes", &it)));
     lines.extend(lines_of("wrong", &explanation.wrong));
+    lines.extend(lines_of("logs", &explanation.logs));
     lines.extend(explanation.events.first().map(|newest| {
         let fact =
             format!("{} ago  {}: {}", age_of(&newest.time, now), newest.reason, newest.message);

@@ -10,7 +10,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::{
-    Message, Object, ObjectMeta,
+    Awaited, Message, Object, ObjectMeta,
     rollout::{CLUSTER_KIND, FOR_WINDOWS, GROUP, KIND, Phase, RolloutStatus},
 };
 use kogge_engine::{bindings, cache::Cache};
@@ -182,7 +182,9 @@ impl Rollout {
         match status.phase {
             Phase::WaitingForApproval => cause.to("go on", gate::rollout_command("approve", key)),
             Phase::Stopped => cause.to("go on", gate::rollout_command("retry", key)),
-            Phase::Undone => cause.advice("revert or correct the change"),
+            Phase::Undone => {
+                cause.advice("revert or correct the change").awaiting(Awaited::Request)
+            }
             _ => cause,
         }
     }

@@ -8,7 +8,7 @@ mod objects;
 mod tests;
 
 use kogge_api::{
-    Condition, ConditionStatus, condition,
+    Awaited, Condition, ConditionStatus, condition,
     flux::{INSTANCE_OF, Instance, LIVE_OWNER, LiveHealth, running_revision, with_cause},
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
@@ -90,6 +90,7 @@ pub fn explain(observed: &Observed) -> Explanation {
         failover: None,
         dns: Vec::new(),
         routes: Vec::new(),
+        logs: Vec::new(),
         waits_for: own_wait.into_iter().chain(waits).collect(),
         wait: first_wait(observed),
         waiting_pods: Vec::new(),
@@ -238,7 +239,10 @@ pub fn summary(fault: Option<&Condition>, clusters: &[OnCluster]) -> (State, Str
             if worst <= State::Applied
                 && fault.is_some_and(|it| reason::is_at_gate(&it.reason)) =>
         {
-            (State::Pending, format!("{}, and a change waits", on(worst)))
+            // Only a new change ends the wait for a stage after an undo.
+            let is_undone = fault.is_some_and(|it| it.details().awaits == Some(Awaited::Request));
+            let change = if is_undone { "the newest change was undone" } else { "a change waits" };
+            (State::Pending, format!("{}, and {change}", on(worst)))
         }
         Some(_) if worst <= State::Applied => (State::Pending, "is being applied".to_owned()),
         _ if clusters.iter().filter(|it| it.state == worst).all(|it| it.message == SUSPENDED) => {

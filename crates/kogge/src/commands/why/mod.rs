@@ -1,9 +1,11 @@
 //! `kogge why`: explains the placement of an object, its state on each cluster, and its problems.
 //!
-//! `read`, `instances`, `viewed`, `dns` and `node` get the objects from the hub, and the crate `why` evaluates them.
+//! `read`, `instances`, `viewed`, `dns`, `logs` and `node` get the objects from the hub, and the
+//! crate `why` evaluates them.
 
 mod dns;
 mod instances;
+mod logs;
 mod node;
 mod read;
 mod viewed;
@@ -79,7 +81,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         let found = instances::read(&client, resource.as_ref(), wanted).await?;
         let explanation = if let Some(observed) = found {
             let dns = dns::read(&client, &observed.key, &observed.instances).await?;
-            Explanation { dns, ..kogge_why::instances::explain(&observed) }
+            let explanation = kogge_why::instances::explain(&observed);
+            let logs = logs::read(&client, &observed, &explanation).await;
+            Explanation { dns, logs, ..explanation }
         } else {
             let Some(resource) = resource else {
                 bail!(

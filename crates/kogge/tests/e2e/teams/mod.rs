@@ -91,6 +91,7 @@ fn break_staging(story: &Story) {
     wait_until(SOON, "why names the crash", || {
         team.kogge("why deploy/ledger -n ledger").ok().contains("exit code").then_some(())
     });
+    assert_has(&logs_from_why(story), &["kubectl logs ledger-"]);
     story.set_timeout("1s");
     let alert = story.chat.wait("POST", "so it was undone");
     assert_has(&String::from_utf8_lossy(&alert.body), &["stage staging", "exit code"]);
@@ -110,8 +111,50 @@ fn break_staging(story: &Story) {
             "configmap/ledger.prod-eu",
             "persistentvolumeclaim/ledger.staging",
             "tag: \"1\"",
+            "and the newest change was undone",
+            "job.batch/migrate.staging",
+            "requests.storage",
         ],
     );
+    check_names(story);
+}
+
+/// Runs and returns the command for the logs that `kogge why` prints.
+fn logs_from_why(story: &Story) -> String {
+    let command = wait_until(SOON, "why has a command for the logs", || {
+        let why = story.team.kogge("why hr/ledger -n ledger").ok();
+        why.lines().find_map(|it| Some(it.strip_prefix("  logs ")?.trim().to_owned()))
+    });
+    story.developer.run(&command);
+    command
+}
+
+fn check_names(story: &Story) {
+    let team = &story.team;
+    let claim = story.developer.run("kubectl describe pvc ledger.staging -n ledger");
+    let (_, users) = claim.split_once("Used By:").unwrap();
+    assert!(users.trim_start().starts_with("ledger-") && !users.contains("prod-eu"), "{claim}");
+    let names = "get pods -l app=ledger -n ledger -o jsonpath=<{..claimName}>";
+    assert!(!team.get(names).contains("ledger."), "programs get the claim's own name");
+    for (wrong, right) in [("deploy/ledger.stg", "ledger"), ("job/migrate", "migrate")] {
+        let hint = story.developer.run(&format!("kubectl logs {wrong} -n ledger 2>&1 || true"));
+        assert_has(&hint, &[&format!("instances run {right}.prod-eu, {right}.staging")]);
+    }
+    let refusal = story.admin.run("kubectl delete pvc ledger.staging -n ledger 2>&1 || true");
+    assert!(refusal.contains("belongs to") && !refusal.contains("restart"), "{refusal}");
+    let parent = team.kogge("why kustomization/ledger -n ledger").ok();
+    assert_has(&parent, &["kogge why helmrelease/ledger -n ledger"]);
+}
+
+/// While Helm runs, no inventory has its new objects.
+#[test]
+fn a_team_finds_a_migration_that_crashes() {
+    let Some(story) = Story::start_or_skip() else { return };
+    add_team(&story);
+    ship(&story);
+    story.release("stuck", "main");
+    assert_has(&logs_from_why(&story), &["kubectl logs migrate-"]);
+    story.developer.run("kubectl get configmap steps.staging -n ledger");
 }
 
 fn plan_in_ci(story: &Story) {

@@ -26,7 +26,7 @@ const PRODUCTION: &str = include_str!("../../../../../docs/guide/production.md")
 const ON_FAILURE: &str =
     "[ $? = 0 ] || kubectl get kustomizations,helmreleases,stagedrollouts -n ledger >&2";
 
-/// The chart has a migration, and a PVC.
+/// The chart has a migration, and a PVC. With the tag `stuck`, the migration crashes.
 const OBJECTS: &str = r#"apiVersion: v1
 kind: ConfigMap
 metadata: {name: ledger}
@@ -57,7 +57,15 @@ spec:
   template:
     spec:
       restartPolicy: Never
-      containers: [{name: migrate, image: "ledger:{{ .Values.tag | replace "sim-" "" }}"}]
+      containers: [{name: migrate, image: "ledger:{{ .Values.tag | replace "sim-" "" | replace "stuck" "sim-crash" }}"}]
+{{- if eq .Values.tag "stuck" }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: steps
+  annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-weight: "-1"}
+{{- end }}
 "#;
 
 /// The shell of one person, in a clone.

@@ -148,13 +148,9 @@ impl KustomizationController {
 }
 
 fn foreign_source(kustomization: &Kustomization) -> String {
-    let source = source_of(kustomization);
-    let namespace = &kustomization.metadata.namespace;
-    format!(
-        "{} {}/{} cannot be used from namespace {namespace}: the hub blocks references to \
-         other namespaces; create a GitRepository in namespace {namespace}, or start the hub \
-         with --no-cross-namespace-refs=false",
-        source.kind, source.namespace, source.name
+    kogge_owners::tenancy::blocked_reference(
+        &source_of(kustomization),
+        &kustomization.metadata.namespace,
     )
 }
 

@@ -160,8 +160,8 @@ impl ReleaseController {
         if !self.hub.tenants.allows_reference(home, &key.namespace) {
             let message = format!(
                 "the chart's source in namespace {} cannot be used from namespace {home}: the hub \
-                 blocks references to other namespaces; create the source in namespace {home}, or \
-                 start the hub with --no-cross-namespace-refs=false",
+                 blocks references to other namespaces; use a source in namespace {home}, or \
+                 ask an administrator for one",
                 key.namespace
             );
             return Err(Obstacle::new(reason::ACCESS_DENIED, message).into());

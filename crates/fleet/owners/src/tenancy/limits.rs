@@ -22,16 +22,8 @@ use serde_json::Value;
 use super::{Identity, Tenants};
 use crate::{kinds, lineage, place::Place};
 
-/// Also ends a circle of writers or of sources.
+/// Also ends a circle of writers.
 const MAX_DEPTH: usize = 10;
-
-/// The references to sources, each with the kind of one that names none.
-const SOURCES: [(&str, &str); 4] = [
-    ("/spec/sourceRef", ""),
-    ("/spec/chartRef", ""),
-    ("/spec/chart/spec/sourceRef", ""),
-    ("/repository", "GitRepository"),
-];
 
 impl Tenants {
     pub fn limits_of(&self, object: &Value) -> Limits {
@@ -154,10 +146,7 @@ impl Tenants {
                 clusters.iter().find(|it| it.name == name).and_then(|it| limits.cluster_refusal(it))
             }
         };
-        let allowed = limits.sources();
-        let urls =
-            if allowed.is_limited() { urls(&self.hub.cache, object) } else { BTreeSet::new() };
-        of_place.into_iter().chain(urls.iter().filter_map(|it| allowed.check(it).err())).collect()
+        of_place.into_iter().chain(self.source_breaches(limits, object)).collect()
     }
 }
 
@@ -202,32 +191,4 @@ fn writers(written: &Value) -> impl Iterator<Item = ObjectKey> + use<> {
         .map(|(namespace, name)| HELM_RELEASE.key(namespace, name));
     let parent = instance.and_then(|_| lineage::parent_of(written));
     synced.into_iter().chain(released).chain(parent)
-}
-
-/// The URL of a source, and those of all sources that an object reads.
-fn urls(cache: &Cache, reader: &Value) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    let mut seen = BTreeSet::new();
-    let mut level = vec![reader.clone()];
-    while !level.is_empty() {
-        found.extend(level.iter().filter_map(|it| it["spec"]["url"].as_str()).map(str::to_owned));
-        let keys = level.iter().flat_map(sources_of).filter(|it| seen.insert(it.clone()));
-        level = keys.filter_map(|it| cache.value(&it)).collect();
-    }
-    found
-}
-
-fn sources_of(reader: &Value) -> Vec<ObjectKey> {
-    let key = |reference: &Value, default: &str| {
-        let field = |name: &str| reference[name].as_str().filter(|it| !it.is_empty());
-        let kind = field("kind").unwrap_or(default);
-        let namespace = field("namespace").unwrap_or(object::namespace(reader));
-        Some(ObjectKey::new(kinds::group_and_version(kind)?.0, kind, namespace, field("name")?))
-    };
-    let holders = std::iter::once(reader).chain(object::items(reader, "/spec/include"));
-    let named = holders.flat_map(|holder| {
-        SOURCES.iter().filter_map(move |(path, default)| key(holder.pointer(path)?, default))
-    });
-    let listed = object::items(reader, "/spec/sources").iter().filter_map(|it| key(it, ""));
-    named.chain(listed).collect()
 }

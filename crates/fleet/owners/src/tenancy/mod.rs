@@ -12,6 +12,7 @@ mod limits;
 mod remedy;
 mod restored;
 mod rights;
+mod sources;
 pub mod trust;
 mod upgrade;
 
@@ -25,7 +26,7 @@ pub use self::{
     advice::{no_account, report},
     authors::Cause,
 };
-pub use self::{limits::namespace_labels, rights::Tenants};
+pub use self::{limits::namespace_labels, rights::Tenants, sources::blocked_reference};
 
 /// The ConfigMap that lists the namespaces with [`Trust::UntilSwitched`], each with the uid of its
 /// Namespace.

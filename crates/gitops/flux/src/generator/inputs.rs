@@ -82,8 +82,8 @@ impl GeneratorController {
         let is_denied = |it: &ObjectKey| !self.hub.tenants.allows_reference(home, &it.namespace);
         if let Some(index) = keys.iter().position(is_denied) {
             let message = format!(
-                "spec.sources[{index}]: the hub blocks references to other namespaces; create the \
-                 source in namespace {home}, or start the hub with --no-cross-namespace-refs=false"
+                "spec.sources[{index}]: the hub blocks references to other namespaces; use a source in \
+                 namespace {home}, or ask an administrator for one"
             );
             return Err(Failure::new(reason::ACCESS_DENIED, message));
         }

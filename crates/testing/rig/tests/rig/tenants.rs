@@ -200,6 +200,12 @@ fn numbers_and_sources_are_checked_at_the_write() {
     refuses(&hub, &source("a", foreign), "TenantPolicy teams does not allow the source");
     hub.apply(source("a", "https://git.invalid/shop/a"));
     refuses(&hub, &source("a", foreign), foreign);
+    hub.apply(
+        namespace("bank") + &source("a", foreign).replace("namespace: shop", "namespace: bank"),
+    );
+    let reader = "{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {name: a, namespace: shop},
+        spec: {interval: 1h, prune: true, sourceRef: {kind: GitRepository, name: a, namespace: bank}}}";
+    refuses(&hub, reader, "TenantPolicy teams does not allow the source GitRepository bank/a");
     refuses(&hub, &source("b", "https://git.invalid/shop/b"), "at most 1 source in namespace shop");
 
     hub.apply(config_map("shop", "one", 1) + &secret("shop", "two", "2"));

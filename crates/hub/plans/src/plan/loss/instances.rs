@@ -1,5 +1,5 @@
 //! The workloads of instances. Nothing moves them, so only an equal instance on another cluster covers
-//! their loss: one with the same inputs, whose copy of the workload is not down.
+//! their loss: one with the same inputs and environment, whose copy of the workload is not down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,16 +7,16 @@ use kogge_api::{
     flux::{Instance, LiveHealth, LiveObject},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
-use kogge_engine::cache::Cache;
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},
 };
 use kogge_owners::inputs::Inputs;
 use kogge_plan::{Impact, Loss, Remark, Stranded};
+use kogge_state::HubState;
 use kogge_sync::inventory::Id;
 
-use super::MAY_FAIL;
+use super::{MAY_FAIL, environment};
 use crate::plan::reader::Reader;
 
 const NEVER_MOVES: &str = "an instance never moves";
@@ -29,12 +29,14 @@ struct Running {
     owner: ObjectKey,
     /// Equal for instances that stand in for each other.
     inputs: Inputs,
+    environment: Option<String>,
     serves: bool,
     may_fail: bool,
 }
 
 impl Instances {
-    pub fn read(cache: &Cache) -> Self {
+    pub fn read(state: &HubState) -> Self {
+        let cache = &state.hub.cache;
         let mut all = BTreeMap::<_, Vec<Running>>::new();
         let owners = [HELM_RELEASE, KUSTOMIZATION]
             .into_iter()
@@ -44,6 +46,7 @@ impl Instances {
             let live: BTreeMap<_, _> =
                 LiveObject::all(&owner).map(|it| (it.id.clone(), it)).collect();
             let inputs = Inputs::of(cache, &owner);
+            let environment = environment::of(state, &ObjectKey::of(&owner), instance.cluster);
             for id in items(&owner, "/status/inventory/entries").iter().map(|it| text(it, "/id")) {
                 let key = Id::parse(id).unwrap_or_default().key();
                 let found = live.get(id);
@@ -56,6 +59,7 @@ impl Instances {
                         cluster: instance.cluster.to_owned(),
                         owner: ObjectKey::of(&owner),
                         inputs: inputs.clone(),
+                        environment: environment.clone(),
                         serves: found.is_none_or(serves),
                         may_fail: object::annotation(&owner, MAY_FAIL) == Some("true"),
                     });
@@ -71,7 +75,7 @@ impl Instances {
         for (key, copies) in &self.0 {
             let mut described = BTreeSet::new();
             let gone = copies.iter().filter(|it| lost.contains(&it.cluster));
-            for copy in gone.filter(|it| described.insert(&it.inputs)) {
+            for copy in gone.filter(|it| described.insert((&it.inputs, &it.environment))) {
                 if !reader.may("get", &copy.owner) && !reader.may("get", key) {
                     hides_any = true;
                     continue;
@@ -96,12 +100,16 @@ impl Instances {
 impl Running {
     /// `others` are the copies on the clusters that remain.
     fn impact(&self, others: &[&Self]) -> (Impact, String) {
-        let equal: Vec<_> = others.iter().filter(|it| it.inputs == self.inputs).collect();
+        let is_equal = |it: &Self| it.inputs == self.inputs && it.environment == self.environment;
+        let equal: Vec<_> = others.iter().filter(|it| is_equal(it)).collect();
         if equal.iter().any(|it| it.serves) {
             return (Impact::Covered, NEVER_MOVES.to_owned());
         }
         let why = match (equal.first(), others.first()) {
             (Some(it), _) => format!("its copy on {} does not serve", it.cluster),
+            (None, Some(it)) if it.inputs == self.inputs => {
+                format!("its copy on {} is in another environment", it.cluster)
+            }
             (None, Some(it)) => {
                 format!("its copy on {} comes from another source or path", it.cluster)
             }

@@ -4,6 +4,7 @@
 //! counts the capacity that they take. The invariants are in docs/internals/failover.md.
 
 mod capacity;
+mod environment;
 mod instances;
 mod names;
 mod workloads;

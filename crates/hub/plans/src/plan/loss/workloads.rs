@@ -90,7 +90,7 @@ impl<'a> Workloads<'a> {
             capacity,
             hides_any: false,
             parted: BTreeMap::new(),
-            instances: Instances::read(&hub.cache),
+            instances: Instances::read(&reader.live),
             unmeasured: BTreeSet::new(),
         }
     }

@@ -174,6 +174,7 @@ async fn run(
         }
     } else {
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);
+        stages::add_undone(&reader, &preview, &mut plan);
     }
     if is_undo {
         stages::add_old_secrets(&reader, &preview, &mut plan);

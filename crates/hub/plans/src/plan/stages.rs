@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::rollout::Phase;
 use kogge_flux::{
     Fleet as _, Git, Staged,
     preview::{self, Difference, Log, Origin, Preview},
@@ -79,6 +80,25 @@ pub(super) fn add_old_secrets(reader: &Reader, preview: &Preview, plan: &mut Pla
         "the undo sets it back to its earlier content; to keep the present one, give it the annotation {UNSTAGED}=true"
     );
     plan.warnings.extend(secrets.iter().map(|key| Remark::new(key, &message)));
+}
+
+/// Warns of each undone rollout in which the planned change starts a revision. The plan compares with the hub's
+/// newest version, which the clusters of such a rollout do not run.
+pub(super) fn add_undone(reader: &Reader, preview: &Preview, plan: &mut Plan) {
+    let hooks = preview.hooks.iter().map(|(origin, _)| origin);
+    let origins = preview.differences.iter().map(|it| &it.origin).chain(hooks);
+    let changes = plan.hub.iter().chain(plan.clusters.iter().flat_map(|it| &it.changes));
+    let changed: BTreeSet<&ObjectKey> =
+        origins.map(|it| &it.root).chain(changes.map(|it| &it.object)).collect();
+    let message = "its last release was undone; this change also releases all of that again which it does not \
+                   revert, and the plan shows only the change itself";
+    for rollout in
+        reader.live.hub.rollouts.all().iter().filter(|it| it.status.phase == Phase::Undone)
+    {
+        let first = rollout.objects().find(|it| changed.contains(it) && reader.may("get", it));
+        let about = first.map(|it| if reader.may("get", &rollout.key) { &rollout.key } else { it });
+        plan.warnings.extend(about.map(|it| Remark::new(it, message)));
+    }
 }
 
 /// Takes the sources whose commits the plan can list out of both versions.

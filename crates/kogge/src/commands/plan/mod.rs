@@ -27,10 +27,10 @@ pub struct Args {
     #[arg(short, long = "filename", required_unless_present_any = ["from", "lose"], value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Also read subdirectories
-    #[arg(short = 'R', long, requires = "files")]
+    #[arg(short = 'R', long)]
     recursive: bool,
     /// Namespace for objects that do not specify one [default: the context's namespace, or default]
-    #[arg(short, long, requires = "files")]
+    #[arg(short, long)]
     namespace: Option<String>,
     /// Branch, tag or commit for the hub's Kustomizations; with -f, for these local files
     #[arg(long, value_name = "REVISION", value_parser = NonEmptyStringValueParser::new())]
@@ -43,7 +43,7 @@ pub struct Args {
     #[arg(conflicts_with_all = ["files", "from"])]
     lose: Vec<String>,
     /// Field manager of the apply [default: kubectl for objects that it applied, else kogge-apply]
-    #[arg(long, value_name = "NAME", requires = "files")]
+    #[arg(long, value_name = "NAME")]
     field_manager: Option<String>,
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
@@ -105,8 +105,29 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Clap would only ask for `--filename`, which is not what the user of `--from` lacks.
+fn check_flags_for_files(args: &Args) -> anyhow::Result<()> {
+    let flags = [
+        ("-n", args.namespace.is_some()),
+        ("-R", args.recursive),
+        ("--field-manager", args.field_manager.is_some()),
+    ];
+    let given = flags.into_iter().find(|(_, is_given)| *is_given && args.files.is_empty());
+    let Some((flag, _)) = given else { return Ok(()) };
+    if args.from.is_none() {
+        bail!(
+            "{flag} applies only to the files of -f, so it does not go with --lose; leave it out"
+        );
+    }
+    bail!(
+        "{flag} applies only to the files of -f, so it does not go with --from alone; leave it out, \
+         or narrow the plan with --kustomization NAMESPACE/NAME"
+    )
+}
+
 /// Returns the request, and a line for each file that could not be read.
 fn request(args: &Args) -> anyhow::Result<(Request, Vec<String>)> {
+    check_flags_for_files(args)?;
     if !args.lose.is_empty() {
         return Ok((Request::Loss(args.lose.clone()), Vec::new()));
     }

@@ -22,7 +22,12 @@ pub fn values_of(reader: &Value) -> Vec<ObjectKey> {
         let [kind, name] = ["/kind", "/name"].map(|it| object::text(reference, it));
         ObjectKey::new("", kind, object::namespace(reader), name)
     };
-    VALUES.iter().flat_map(|it| object::items(reader, it)).map(key).collect()
+    value_references(reader).map(key).collect()
+}
+
+/// The entries from which [`values_of`] has its keys, in the same order.
+pub fn value_references(reader: &Value) -> impl Iterator<Item = &Value> {
+    VALUES.iter().flat_map(|it| object::items(reader, it))
 }
 
 /// The user that reads the inputs of an object. A source's ServiceAccount only names a login.

@@ -27,9 +27,10 @@ const STAYS: &str = "its policy selects no cluster, so its instance stays until 
     the deletions after that are not planned";
 
 impl Preview {
-    /// Records the hooks of an instance, and returns its objects.
+    /// Records the hooks and the warnings of an instance, and returns its objects.
     fn add_hooks(&mut self, origin: &Origin, rendered: Rendered) -> [Objects; 2] {
         self.hooks.extend(rendered.hooks.iter().map(|it| (origin.clone(), ObjectKey::of(it))));
+        self.obstacles.extend(rendered.warnings.into_iter().map(|it| (origin.clone(), it)));
         rendered.objects
     }
 
@@ -77,8 +78,15 @@ impl Preview {
         let mut unknown = BTreeSet::new();
         for (key, origin) in &owners {
             let [old, new] = both.each_ref().map(|it| it.owners.get(key));
-            let hidden = hidden_values(new.map(|it| &it.manifest), renderer.sides, &both);
-            self.obstacles.extend(hidden.map(|it| (origin.clone(), it)));
+            let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
+            // The render of an upgrade has this warning.
+            if let [Some(old), Some(new)] = versions
+                && (!HELM_RELEASE.matches(key) || reinstall(versions).is_some())
+            {
+                let old = renderer.sides[0].hidden_inputs(old, &both[0]);
+                let new = renderer.sides[1].hidden_inputs(new, &both[1]);
+                self.obstacles.extend(hidden_values(&old, &new).map(|it| (origin.clone(), it)));
+            }
             // The failed version of a writer has no children.
             let is_orphan = |side: &Expanded| old.or(new).is_some_and(|it| side.lacks_writer(it));
             let failures = [old, new].map(|it| it.and_then(|owner| owner.failure.clone()));
@@ -87,7 +95,6 @@ impl Preview {
                 let found = news(failures, renderer.versions);
                 self.obstacles.extend(found.map(|it| (origin.clone(), it)));
             } else if HELM_RELEASE.matches(key) {
-                let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
                 let warnings = [reinstall(versions), kept_release(versions)];
                 self.obstacles
                     .extend(warnings.into_iter().flatten().map(|it| (origin.clone(), it)));

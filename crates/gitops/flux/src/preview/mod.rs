@@ -51,7 +51,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    release_warnings::{hidden_values, other_apis, reinstall},
+    release_warnings::{other_apis, reinstall},
     releases::{Rendered, Renderer},
     side::{Expanded, Owner, Side},
 };
@@ -208,11 +208,11 @@ impl Preview {
                 reinstalled.insert(origin.owner.clone());
                 self.obstacles.push((origin.clone(), warning));
             }
-            let hidden = hidden_values(versions[1], sides, &nothing);
-            self.obstacles.extend(hidden.map(|it| (origin.clone(), it)));
             match renderer.render(versions, &nothing, "").await {
                 Ok(rendered) => {
                     self.add_hooks_for_fleet(sides, &origin, &last, &rendered);
+                    self.obstacles
+                        .extend(rendered.warnings.into_iter().map(|it| (origin.clone(), it)));
                     let [old, new] = &rendered.objects;
                     let [running, _] = versions;
                     self.obstacles.extend(other_apis(running, sides, new).map(|it| (origin, it)));

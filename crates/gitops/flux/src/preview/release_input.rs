@@ -17,7 +17,7 @@ use kogge_sync::canonical;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::side::{Expanded, Side};
+use super::side::{Expanded, HiddenInput, Side};
 
 /// The fields of a HelmRelease that change its objects, beside its chart and its values.
 const RENDERED: [&str; 5] =
@@ -36,8 +36,8 @@ pub(super) struct Input {
     pub source_object: Value,
     /// No value from a Secret or from a cluster is missing.
     pub is_whole: bool,
-    /// Changes with each object in `valuesFrom` whose values the template lacks, such as a Secret.
-    pub secrets: Vec<String>,
+    /// The objects in `valuesFrom` whose values the template lacks, such as Secrets.
+    pub secrets: Vec<HiddenInput>,
     pub hash: String,
 }
 
@@ -95,7 +95,8 @@ pub(super) fn input(
         from.optional = from.optional || is_missing;
     }
     let values = values::compose(&release, |it| readable(&it.kind, &it.name))?.values;
-    let secrets: Vec<_> = side.hidden_inputs(manifest, expanded).into_values().collect();
+    let secrets = side.hidden_inputs(manifest, expanded);
+    let hidden: Vec<&String> = secrets.iter().map(|it| &it.hash).collect();
     let source_object = find(&source).unwrap_or_default();
     if release.spec.chart.is_some() {
         cloud::check_chooser(hub, &source_object, manifest)?;
@@ -111,7 +112,7 @@ pub(super) fn input(
     let hash = json!([
         [object::namespace(manifest), kogge_api::flux::Instance::plain_name(&release.metadata)],
         RENDERED.map(|it| &manifest["spec"][it]),
-        [wanted, json!(values), json!(secrets), source_object["spec"].clone()],
+        [wanted, json!(values), json!(hidden), source_object["spec"].clone()],
         (digest, &version, &apis),
         InstanceStage::kept_release(&release.metadata),
     ]);
@@ -135,27 +136,42 @@ fn capabilities(side: &Side, cluster: &str) -> (String, Vec<String>) {
     (object::text(&stored, "/status/kubernetesVersion").to_owned(), apis)
 }
 
+pub(super) struct Archive {
+    pub used: Vec<u8>,
+    /// The chart as its source has it, if the hub keeps other files under the same version.
+    pub ignored: Option<Vec<u8>>,
+}
+
+impl From<Vec<u8>> for Archive {
+    fn from(used: Vec<u8>) -> Self {
+        Self { used, ignored: None }
+    }
+}
+
 /// `is_public`: the HelmRepository is new or changed, so it gets no credentials.
 pub(super) async fn archive(
     side: &Side,
     input: &Input,
     is_public: bool,
-) -> Result<Vec<u8>, String> {
+) -> Result<Archive, String> {
     if let Some((chart, artifact)) = input.pinned.as_ref().filter(|_| !is_public) {
-        return Ok(side.stored_charts.archive(chart, artifact).await?);
+        return Ok(side.stored_charts.archive(chart, artifact).await?.into());
     }
     if let Some(chart) = &input.chart {
         let public = is_public.then(|| input.source_object.clone());
         let built = side.charts.preview(chart.clone(), public).await?;
         let kept = if is_public { None } else { kept_archive(side, chart, &built.version).await };
-        return Ok(kept.unwrap_or(built.archive));
+        return Ok(match kept.filter(|it| *it != built.archive) {
+            Some(used) => Archive { used, ignored: Some(built.archive) },
+            None => built.archive.into(),
+        });
     }
     let reader = &input.template.release.metadata;
     let files = SourceFiles::for_reader(&side.hub.cache, &input.source, reader);
     let files = files.map_err(|it| it.to_string())?;
     let git = side.git.clone();
     let packed = tokio::task::spawn_blocking(move || files.archive(&git)).await;
-    packed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
+    packed.map_err(|it| it.to_string())?.map(Archive::from).map_err(|it| it.to_string())
 }
 
 /// The hub builds a chart again only for another version, however its templates change in Git.

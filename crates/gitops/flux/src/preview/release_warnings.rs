@@ -9,18 +9,15 @@ use serde_json::Value;
 
 use super::{
     Objects,
-    side::{Expanded, Side},
+    side::{HiddenInput, Side},
 };
 
-/// The warning for a Kustomization or a release whose values come from a Secret that changes. No render reads a Secret.
-pub(super) fn hidden_values(
-    owner: Option<&Value>,
-    sides: &[Side; 2],
-    both: &[Expanded; 2],
-) -> Option<Obstacle> {
-    let owner = owner?;
-    let [old, new] = [0, 1].map(|at| sides[at].hidden_inputs(owner, &both[at]));
-    let (changed, _) = old.iter().find(|(key, hash)| new.get(key) != Some(hash))?;
+/// The warning for a Kustomization or a release whose values come from a Secret that changes, comes or goes. No render reads a Secret.
+pub(super) fn hidden_values(old: &[HiddenInput], new: &[HiddenInput]) -> Option<Obstacle> {
+    let added = new.iter().find(|it| !old.contains(it));
+    let removed = || old.iter().find(|it| !new.contains(it));
+    let moved = || old.iter().zip(new).find(|(old, new)| old != new).map(|(_, new)| new);
+    let changed = &added.or_else(removed).or_else(moved)?.key;
     Some(Obstacle::Waits(format!(
         "not fully planned: its values from {} {} change, so any of its objects may change or be deleted",
         changed.kind, changed.name

@@ -20,11 +20,15 @@ use serde_json::Value;
 use super::{
     Objects, kept,
     release_input::{Input, archive, input},
+    release_warnings::hidden_values,
     side::{Expanded, Side, unfetched},
 };
 
 const LACKS_VALUES: &str = "not planned, so its changes and its hooks are unknown; a plan reads no values from Secrets \
     or clusters, and the chart fails without them";
+
+const SAME_VERSION: &str = "the files of its chart change, but its version does not, so the hub keeps the chart that \
+    it has; raise the version in Chart.yaml";
 
 /// The present and the planned objects of a release.
 #[derive(Clone, Default)]
@@ -32,6 +36,8 @@ pub(super) struct Rendered {
     pub objects: [Objects; 2],
     /// The Jobs and Pods that Helm runs on the way.
     pub hooks: Vec<Value>,
+    /// The changes of its inputs that the objects do not show.
+    pub warnings: Vec<Obstacle>,
 }
 
 /// One version of a release.
@@ -80,11 +86,14 @@ impl<'a> Renderer<'a> {
             return Ok(Rendered::default());
         }
         let by_chart = inputs.each_ref().map(|it| it.as_ref().is_some_and(Input::starts_flux));
+        let both = inputs[0].as_ref().zip(inputs[1].as_ref());
+        let hidden = both.and_then(|(old, new)| hidden_values(&old.secrets, &new.secrets));
         if !self.known.contains_key(&hashes) {
             let rendered = Box::pin(self.render_both(inputs, &expanded[0])).await;
             self.known.insert(hashes.clone(), rendered);
         }
         let mut rendered = self.known[&hashes].clone()?;
+        rendered.warnings.extend(hidden);
         let action = match releases {
             [None, _] => Action::Install,
             [_, None] => Action::Uninstall,
@@ -116,6 +125,7 @@ impl<'a> Renderer<'a> {
     ) -> Result<Rendered, Obstacle> {
         let mut planned = Render::default();
         let mut planned_input = None;
+        let mut ignored = None;
         let has_other_secrets =
             old.as_ref().zip(new.as_ref()).is_some_and(|(old, new)| old.secrets != new.secrets);
         if let Some(mut new) = new {
@@ -131,8 +141,9 @@ impl<'a> Renderer<'a> {
                 (true, true) => Obstacle::Waits(why),
                 (false, _) => Obstacle::Waits(format!("{LACKS_VALUES}: {why}")),
             };
-            new.template.chart =
-                archive.map_err(|it| Obstacle::Waits(format!("not planned: {it}")))?;
+            let archive = archive.map_err(|it| Obstacle::Waits(format!("not planned: {it}")))?;
+            new.template.chart = archive.used;
+            ignored = archive.ignored;
             planned = self.template(new.template.clone()).await.map_err(refuse)?;
             planned_input = Some(new.template);
         }
@@ -145,9 +156,13 @@ impl<'a> Renderer<'a> {
             return Ok(Rendered {
                 objects: [Objects::new(), planned.objects],
                 hooks: planned.hooks,
+                ..Rendered::default()
             });
         };
-        old.template.chart = archive(&self.sides[0], &old, false).await.map_err(present)?;
+        let running = archive(&self.sides[0], &old, false).await.map_err(present)?;
+        let lacks_version = ignored.is_some() && ignored != running.ignored;
+        let warnings = Vec::from_iter(lacks_version.then(|| Obstacle::Waits(SAME_VERSION.into())));
+        old.template.chart = running.used;
         let first = self.template(old.template.clone()).await.map_err(present)?;
         let hooks = match planned_input {
             Some(new) if has_other_secrets || is_upgrade(&old.template, &new) => planned.hooks,
@@ -160,7 +175,7 @@ impl<'a> Renderer<'a> {
                 keep_random(new, first, &again);
             }
         }
-        Ok(Rendered { objects: [first.objects, planned.objects], hooks })
+        Ok(Rendered { objects: [first.objects, planned.objects], hooks, warnings })
     }
 
     /// One of the versions is the release from before a switch. `planned` is the render of `new`.
@@ -173,14 +188,18 @@ impl<'a> Renderer<'a> {
         match [kept_of(&old.template), kept_of(new)] {
             [Some(kept), None] => {
                 let recorded = self.recorded(&old.template.release, &kept, new, &planned).await?;
-                Ok(Rendered { objects: [recorded, planned.objects], hooks: planned.hooks })
+                Ok(Rendered {
+                    objects: [recorded, planned.objects],
+                    hooks: planned.hooks,
+                    ..Rendered::default()
+                })
             }
             [None, Some(kept)] if kept.overridden_on.is_empty() => {
-                let chart = archive(&self.sides[0], old, false).await.map_err(present)?;
+                let chart = archive(&self.sides[0], old, false).await.map_err(present)?.used;
                 let running = Template { chart, ..old.template.clone() };
                 let first = self.template(running.clone()).await.map_err(present)?;
                 let recorded = self.recorded(&new.release, &kept, &running, &first).await?;
-                Ok(Rendered { objects: [first.objects, recorded], hooks: Vec::new() })
+                Ok(Rendered { objects: [first.objects, recorded], ..Rendered::default() })
             }
             _ => Ok(Rendered::default()),
         }

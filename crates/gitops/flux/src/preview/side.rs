@@ -40,6 +40,14 @@ pub(super) struct Side {
     pub inputs: Versions,
 }
 
+/// A Secret with values or variables, or an object that only a cluster may have.
+#[derive(PartialEq, Eq)]
+pub(super) struct HiddenInput {
+    pub key: ObjectKey,
+    /// Covers the reference, and the content as far as the hub has it. A plan must not print it.
+    pub hash: String,
+}
+
 /// An instance of a Kustomization or of a HelmRelease.
 pub(super) struct Owner {
     pub manifest: Value,
@@ -209,17 +217,21 @@ impl Side {
         self.hub.cache.value(key).filter(|_| is_placed)
     }
 
-    /// A hash for each object with a reader's values or variables that no render reads. A plan must not print it.
-    pub fn hidden_inputs(&self, reader: &Value, all: &Expanded) -> BTreeMap<ObjectKey, String> {
-        let with_hash = |key: ObjectKey| {
+    /// The objects with a reader's values or variables that no render reads, in their order.
+    pub fn hidden_inputs(&self, reader: &Value, all: &Expanded) -> Vec<HiddenInput> {
+        let with_hash = |(key, reference): (ObjectKey, &Value)| {
             let found = match self.input(reader, &key, all) {
-                Some(found) => Some(found).filter(|_| is_secret(&key))?,
-                None => self.placed(reader, &key)?,
+                Some(found) if is_secret(&key) => Some(found),
+                Some(found) if holds_secrets(&found) => None,
+                Some(_) => return None,
+                None => self.placed(reader, &key),
             };
-            let content = json!([found["data"], found["stringData"]]);
-            Some((key, canonical::hash(&canonical::bytes(&content))))
+            let found = found.unwrap_or_default();
+            let content = json!([reference, found["data"], found["stringData"]]);
+            Some(HiddenInput { key, hash: canonical::hash(&canonical::bytes(&content)) })
         };
-        sharing::values_of(reader).into_iter().filter_map(with_hash).collect()
+        let named = sharing::values_of(reader).into_iter().zip(sharing::value_references(reader));
+        named.filter_map(with_hash).collect()
     }
 }
 

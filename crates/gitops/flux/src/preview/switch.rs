@@ -153,7 +153,7 @@ async fn of_release(
     .values;
     let versions = [stored.and(Some(plain)), Some(own)];
     let nothing = [Expanded::default(), Expanded::default()];
-    let Rendered { objects, hooks } =
+    let Rendered { objects, hooks, .. } =
         renderer.render(versions, &nothing, cluster).await.map_err(text)?;
     let has_other_inputs =
         plain["spec"] == own["spec"] && stored.is_some_and(|it| it.values != values);

@@ -92,6 +92,7 @@ fn plan_knows_the_cause_of_a_removal_and_the_neighbours_that_really_change() {
     fleet.repository.propose(&[(TEMPLATE, format!("{{{{ .Values.objects }}}}\n{added}"))]);
     let edited = fleet.hub.kogge("plan --from next").ok();
     assert!(edited.contains("No changes"), "a chart is built only for a new version: {edited}");
+    assert!(edited.contains("but its version does not"), "{edited}");
 }
 
 #[test]

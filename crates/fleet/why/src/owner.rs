@@ -10,7 +10,7 @@ use kogge_api::{
 use kogge_model::{
     ObjectKey, command,
     object::{items, text},
-    text::count,
+    text::{count, list},
 };
 use serde_json::Value;
 
@@ -46,18 +46,18 @@ pub fn explain_owner(
 /// Leads to the HelmReleases and Kustomizations in an inventory, which have clusters of their own.
 fn written_owners(owner: &Value) -> Option<String> {
     let entries = items(owner, "/status/inventory/entries").iter();
-    let keys = entries.filter_map(|it| match text(it, "/id").split('_').collect::<Vec<_>>()[..] {
-        [namespace, name, group, kind] => Some(ObjectKey::new(group, kind, namespace, name)),
-        _ => None,
-    });
+    let keys =
+        entries.filter_map(|entry| match text(entry, "/id").split('_').collect::<Vec<_>>()[..] {
+            [namespace, name, group, kind] => Some(ObjectKey::new(group, kind, namespace, name)),
+            _ => None,
+        });
     let own = ObjectKey::of(owner);
     let is_owner = |it: &ObjectKey| HELM_RELEASE.matches(it) || KUSTOMIZATION.matches(it);
     let written: Vec<_> = keys.filter(|it| is_owner(it) && *it != own).collect();
     let ObjectKey { kind, namespace, name, .. } = written.first()?;
-    let others =
-        if written.len() > 1 { format!(" and {} more", written.len() - 1) } else { String::new() };
+    let all = list(written.iter().map(|it| format!("{} {}", it.kind, it.name)), 1);
     let why = command!("kogge why {}/{} -n {}", kind.to_lowercase(), name, namespace);
-    Some(format!("by the {kind} {name}{others} that it writes; for the clusters, run: {why}"))
+    Some(format!("by {all}, which it writes; for the clusters, run: {why}"))
 }
 
 fn worst_on_each_cluster(bindings: &[ResourceBinding]) -> Vec<OnCluster> {

@@ -70,7 +70,9 @@ pub(super) fn clusters_with_unlisted(
         return BTreeSet::new();
     }
     let releases = cache.all(HELM_RELEASE.group, HELM_RELEASE.name).into_iter().filter(may_have);
-    releases.filter_map(|(key, _)| Some(key.name.rsplit_once('.')?.1.to_owned())).collect()
+    releases
+        .filter_map(|(key, _)| key.name.rsplit_once('.').map(|(_, cluster)| cluster.to_owned()))
+        .collect()
 }
 
 /// The clusters on which instances have objects in a namespace.

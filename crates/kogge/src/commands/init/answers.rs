@@ -126,7 +126,7 @@ fn name(text: &str) -> Result<String, String> {
 /// No error repeats the URL, since it may have a password.
 fn repository(url: &str) -> Result<String, String> {
     let refuse = |why: &str| Err(why.to_owned());
-    let Some((scheme @ ("https" | "ssh"), rest)) = url.split_once("://") else {
+    let Some((scheme @ ("https" | "http" | "ssh"), rest)) = url.split_once("://") else {
         return refuse("must start with https:// or ssh://, as in ssh://git@example.com/ledger");
     };
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -144,6 +144,9 @@ fn repository(url: &str) -> Result<String, String> {
     }
     if host.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err()) {
         return refuse("must have a port after the colon; before the path, replace : by /");
+    }
+    if scheme == "http" && !matches!(host.split(':').next(), Some("localhost" | "127.0.0.1")) {
+        return refuse("must start with https://, since http would send the token in plain text");
     }
     if path.split('/').any(|it| it == "." || it == "..") {
         return refuse("must not have . or .. in its path");

@@ -104,7 +104,7 @@ pub struct KustomizationController {
     /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
     with_placeholders: Mutex<BTreeSet<(String, String)>>,
     /// In a plan: the warnings about left data, each with its Kustomization.
-    planned_warnings: Mutex<BTreeSet<(ObjectKey, String)>>,
+    planned_warnings: Mutex<BTreeSet<(ObjectKey, kogge_sync::removal::Warning)>>,
 
     parents: Parents,
     memory: Memory,

@@ -55,7 +55,7 @@ impl KustomizationController {
     }
 
     /// The warnings about the data that the runs of a plan leave, each with its Kustomization.
-    pub fn take_warnings(&self) -> BTreeSet<(ObjectKey, String)> {
+    pub fn take_warnings(&self) -> BTreeSet<(ObjectKey, removal::Warning)> {
         std::mem::take(&mut locks::lock(&self.planned_warnings))
     }
 

@@ -19,7 +19,7 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use super::{inputs, others};
+use super::{inputs, others, reach};
 
 /// Call it before you read the objects and the inventories of others. An owner that this finds done has
 /// then taken what it wants.
@@ -52,14 +52,15 @@ pub async fn fates(
     amend: impl Fn(&mut Candidate, &Value),
 ) -> Vec<Fate> {
     let objects = describe(to, removal, live, amend).await;
-    let mut fates = removal::decide(removal, &objects);
+    let mut removal = removal.clone();
+    reach::drop_unable(to, &mut removal.others, &objects).await;
+    let mut fates = removal::decide(&removal, &objects);
     // The inputs of other owners cost requests to the cluster, and matter only if data would go.
     let doomed = objects.iter().zip(&fates);
     let doomed =
         doomed.filter(|(object, fate)| object.content == Content::Data && **fate == Fate::Deleted);
     let namespaces: Vec<&str> = doomed.map(|(object, _)| object.key.namespace.as_str()).collect();
     if !namespaces.is_empty() {
-        let mut removal = removal.clone();
         inputs::mark_readers(to, &mut removal.others, &namespaces).await;
         fates = removal::decide(&removal, &objects);
     }

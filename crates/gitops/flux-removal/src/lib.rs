@@ -2,7 +2,7 @@
 //! a HelmRelease no longer has, and orders the end of a deleted one.
 //!
 //! Reading order: `request` (when the change began, and why) with `labels`, `others` (what else it has
-//! changed) with `lag`, `releases`, `commits` and `inputs`, `fates` (the call of the decision), `left` (the data
+//! changed) with `lag`, `releases`, `commits`, `inputs` and `reach`, `fates` (the call of the decision), `left` (the data
 //! that stays), `last` (the objects that stages still need), and `applied` (the record that other removals read). A deleted owner then waits for its
 //! `dependents`, for the users of its names in `dns`, and last for the `ending` of its objects.
 
@@ -18,6 +18,7 @@ mod lag;
 pub mod last;
 mod left;
 mod others;
+pub mod reach;
 pub mod releases;
 pub mod request;
 

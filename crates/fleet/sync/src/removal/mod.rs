@@ -22,7 +22,7 @@ use self::users::Data;
 pub use self::{
     candidate::{Candidate, Content},
     doubt::{Doubt, doubt},
-    planned::{Planned, plan},
+    planned::{Planned, Warning, plan},
 };
 
 /// The longest wait for the other owners of a request. An owner that was created up to this long

@@ -45,14 +45,58 @@ impl Planned {
     }
 
     /// The warning about data that stays without an owner, or may do so.
-    pub fn warning(&self, key: &ObjectKey) -> Option<String> {
+    pub fn warning(&self, key: &ObjectKey) -> Option<Warning> {
         if let Fate::Left(doubt) = &self.fate {
-            return Some(format!("{key} stays without an owner, because {doubt}"));
+            return Some(Warning {
+                other: doubt.owner().cloned(),
+                text: format!("{key} stays without an owner, because {doubt}"),
+                nameless: format!(
+                    "{key} stays without an owner, because another owner may want it"
+                ),
+            });
         }
         let other = self.unless.as_ref()?.owner()?;
-        Some(format!(
-            "{key} may stay instead: {} {}/{} has not finished its run, and the plan cannot know the result",
-            other.kind, other.namespace, other.name
-        ))
+        let text = |who: &str| {
+            format!(
+                "{key} may stay instead: {who} has not finished its run, and the plan cannot know the result"
+            )
+        };
+        Some(Warning {
+            other: Some(other.clone()),
+            text: text(&format!("{} {}/{}", other.kind, other.namespace, other.name)),
+            nameless: text("another owner"),
+        })
+    }
+}
+
+/// A warning that may be about another owner, which not every reader of a plan may know of.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Warning {
+    other: Option<ObjectKey>,
+    text: String,
+    nameless: String,
+}
+
+impl Warning {
+    pub fn text(self, may_see: impl FnOnce(&ObjectKey) -> bool) -> String {
+        if self.other.as_ref().is_none_or(may_see) { self.text } else { self.nameless }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warning_names_only_an_owner_that_its_reader_may_see() {
+        let claim = ObjectKey::new("", "PersistentVolumeClaim", "ledger", "data");
+        let doubt = Doubt::OwnerNeverRan(ObjectKey::new("", "HelmRelease", "payroll", "app"));
+        let left = Planned { fate: Fate::Left(doubt.clone()), unless: None };
+        for planned in [left, Planned { fate: Fate::Deleted, unless: Some(doubt) }] {
+            for may_see in [true, false] {
+                let text = planned.warning(&claim).unwrap().text(|_| may_see);
+                assert_eq!(text.contains("payroll"), may_see, "{text}");
+            }
+        }
     }
 }

@@ -121,7 +121,7 @@ impl Preview {
                 self.differences.extend(kept_by_undo(&instance, origin, &both));
             }
         }
-        let decided = fates::on_cluster(renderer.hubs(), cluster, &both);
+        let decided = fates::on_cluster(renderer.hubs(), cluster, &both).await;
         let [mut old, mut new] = both;
         given_up.retain(|Origin { root, .. }| {
             let own: Vec<_> =

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_flux_core::context::Context;
 use kogge_flux_removal as removal;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
 use kogge_owners::{
     kinds,
     lineage::{key_on, release_of},
@@ -65,7 +65,7 @@ pub(super) fn other<'a>(
 
 /// The fates of the objects that leave one cluster. `hubs` and `both` have the present and the planned
 /// version.
-pub(super) fn on_cluster(
+pub(super) async fn on_cluster(
     hubs: [&Context; 2],
     cluster: &str,
     [old, new]: &[Expanded; 2],
@@ -103,9 +103,18 @@ pub(super) fn on_cluster(
     let all: Vec<&Value> = old.objects.values().map(|(_, manifest)| manifest).collect();
     let mut found = BTreeMap::new();
     for (owner, objects) in removed {
+        let located = with_resources(hubs[1], &objects).await;
+        let may_take_over = |other: &OtherOwner| {
+            let both = old.owners.get(&owner).zip(new.owners.get(&other.key));
+            both.is_none_or(|(own, theirs)| {
+                let [own, theirs] = [own, theirs].map(|it| Owner::of(it.manifest.clone()));
+                located.iter().any(|(key, _)| other.namespaces.contains(&key.namespace))
+                    || removal::reach::may_take_over(hubs[1], &own, &theirs, &located)
+            })
+        };
         let writers: BTreeSet<&ObjectKey> =
             old.owners.get(&owner).iter().flat_map(|it| &it.writers).collect();
-        let others = planned.iter().filter(|other| other.key != owner);
+        let others = planned.iter().filter(|other| other.key != owner && may_take_over(other));
         let source_of = |key: &ObjectKey| Owner::find(&hubs[0].cache, key)?.source();
         let source = source_of(&owner);
         let others = others.map(|other| OtherOwner {
@@ -123,6 +132,15 @@ pub(super) fn on_cluster(
         found.extend(fates(hubs[0], &removal, &affected, &objects, &all));
     }
     found
+}
+
+async fn with_resources(hub: &Context, objects: &[&Value]) -> Vec<removal::reach::Removed> {
+    let mut all = Vec::new();
+    for manifest in objects {
+        let [api_version, kind] = ["/apiVersion", "/kind"].map(|it| object::text(manifest, it));
+        all.push((ObjectKey::of(manifest), hub.resource(api_version, kind).await.ok()));
+    }
+    all
 }
 
 /// The objects of each owner, which has its name on the hub.

@@ -45,7 +45,7 @@ use kogge_flux_kustomizations::Obstacle;
 use kogge_flux_releases::{HookRun, source_of};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
-use kogge_sync::removal::Planned;
+use kogge_sync::removal::{Planned, Warning};
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
@@ -74,6 +74,8 @@ pub struct Preview {
     /// The Jobs and Pods that Helm would run, once for each cluster.
     pub hooks: BTreeSet<(Origin, ObjectKey)>,
     pub obstacles: Vec<(Origin, Obstacle)>,
+    /// The data that stays without an owner, or may do so.
+    pub data_left: Vec<(Origin, Warning)>,
     /// After a recovery: the clusters that have a namespaced object of some instance.
     pub clusters_in_use: BTreeSet<String>,
     /// The time has ended before all clusters were compared.
@@ -124,6 +126,7 @@ impl Preview {
         self.differences.retain(|it| is_wanted(&it.origin.root));
         self.hooks.retain(|(origin, _)| is_wanted(&origin.root));
         self.obstacles.retain(|(origin, _)| is_wanted(&origin.root));
+        self.data_left.retain(|(origin, _)| is_wanted(&origin.root));
     }
 
     async fn fill(&mut self, sides: &[Side; 2], versions: Versions) {
@@ -253,7 +256,7 @@ impl Preview {
     }
 
     fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Planned) {
-        self.obstacles.extend(fate.warning(key).map(|it| (origin.clone(), Obstacle::Waits(it))));
+        self.data_left.extend(fate.warning(key).map(|it| (origin.clone(), it)));
     }
 }
 

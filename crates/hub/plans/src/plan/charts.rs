@@ -103,7 +103,10 @@ pub(super) fn describe(reader: &Reader, preview: Preview, plan: &mut Plan) {
     }
     plan.hooks.extend(hooks.into_iter().map(|(object, clusters)| Hook { object, clusters }));
     let mut remarks: BTreeMap<(bool, ObjectKey, String), Vec<String>> = BTreeMap::new();
-    for (origin, obstacle) in preview.obstacles {
+    let data_left = preview.data_left.into_iter().map(|(origin, warning)| {
+        (origin, Obstacle::Waits(warning.text(|other| reader.may("get", other))))
+    });
+    for (origin, obstacle) in preview.obstacles.into_iter().chain(data_left) {
         let (is_error, why) = match obstacle {
             Obstacle::Waits(why) => (false, why),
             Obstacle::Fails(why) => (true, why),

@@ -187,7 +187,8 @@ impl<'a> GitSync<'a> {
             }
         }
         let warnings = self.controller.take_warnings().into_iter();
-        let warnings = warnings.map(|(key, message)| (key, Obstacle::Waits(message)));
+        let may_see = |other: &ObjectKey| self.reader.may("get", other);
+        let warnings = warnings.map(|(key, it)| (key, Obstacle::Waits(it.text(may_see))));
         for (key, obstacle) in obstacles.into_iter().chain(warnings) {
             match obstacle {
                 _ if !self.reader.may("get", &key) => plan.incomplete = true,

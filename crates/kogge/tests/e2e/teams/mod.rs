@@ -1,7 +1,10 @@
 //! docs/guide/tenants.md, run in its order. Each step has only the rights of the one who takes it.
 //!
-//! `setup` has the fleet and the terminals, and this file the story.
+//! `setup` has the fleet and the terminals, this file the story, `previews` what the plans must mention, and
+//! `neighbours` its part with a second team.
 
+mod neighbours;
+mod previews;
 mod setup;
 
 use kogge_testkit::{Api, SOON, wait_until};

@@ -14,7 +14,7 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::link::{
     ENTRANCES, Outcome, Report,
-    bounds::{is_too_large, unknown_instead_of},
+    bounds::{MAX_EVENTS, is_too_large, unknown_instead_of},
 };
 use kogge_api::kind::AUTOSCALER;
 use kogge_model::{ObjectKey, budget::ALL_SHARES, locks, secrets::without_values};
@@ -166,6 +166,8 @@ impl Intake {
             }
             Report::Autoscaler { name, .. } if !is_autoscaler(name) => false,
             Report::Autoscaler { events, .. } => {
+                // The bounds keep only these, so the others must not use up the cluster's rate.
+                events.drain(..events.len().saturating_sub(MAX_EVENTS));
                 events.retain(|_| self.allows_event(cluster, now));
                 true
             }

@@ -43,7 +43,7 @@ const LONGEST_MESSAGE: usize = 1_024;
 const LONGEST_NAME: usize = 128;
 
 /// The number of events of one autoscaler in one report.
-pub(crate) const MAX_EVENTS: usize = 50;
+pub const MAX_EVENTS: usize = 50;
 
 /// A report within its limits. A report that has passed them once does not change again.
 #[derive(Clone, Debug, PartialEq)]

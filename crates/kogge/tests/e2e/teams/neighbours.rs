@@ -30,7 +30,8 @@ fn refer_to_a_foreign_source(story: &Story) {
 }
 
 fn remove_beside_a_waiting_team(story: &Story) {
-    let (hub, staging) = (&story.hub.api, &story.staging.api);
+    let hub = &story.hub.api;
+    let staging = &story.staging.api;
     story.admin.run(
         "kogge init --team payroll --repository https://localhost/payroll --group sso:payroll --environments staging,production
          git add fleet && git commit -m Payroll && git push origin HEAD:main

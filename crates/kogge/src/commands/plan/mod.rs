@@ -7,7 +7,7 @@ pub(super) mod input;
 use std::{io::Write, path::PathBuf};
 
 use anyhow::{Context as _, anyhow, bail};
-use clap::builder::NonEmptyStringValueParser;
+use clap::{builder::NonEmptyStringValueParser, error::ErrorKind};
 use kogge_plan::{Files, PATH, Plan, Remark, Request, Revision};
 
 use crate::{
@@ -76,6 +76,7 @@ impl HasChanges {
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    check_flags_for_files(args).unwrap_or_else(|error| error.exit());
     let (request, unreadable) = request(args)?;
     let client = args.target.client().await?;
     let answer =
@@ -105,29 +106,27 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Clap would only ask for `--filename`, which is not what the user of `--from` lacks.
-fn check_flags_for_files(args: &Args) -> anyhow::Result<()> {
+/// Clap would only ask for `--filename`, which is not what the user of `--from` lacks. Scripts may pass
+/// these flags with `--lose` or `--kustomization`, which ignore them.
+fn check_flags_for_files(args: &Args) -> Result<(), clap::Error> {
+    if !args.files.is_empty() || !args.lose.is_empty() || args.kustomization.is_some() {
+        return Ok(());
+    }
     let flags = [
         ("-n", args.namespace.is_some()),
         ("-R", args.recursive),
         ("--field-manager", args.field_manager.is_some()),
     ];
-    let given = flags.into_iter().find(|(_, is_given)| *is_given && args.files.is_empty());
-    let Some((flag, _)) = given else { return Ok(()) };
-    if args.from.is_none() {
-        bail!(
-            "{flag} applies only to the files of -f, so it does not go with --lose; leave it out"
-        );
-    }
-    bail!(
+    let Some((flag, _)) = flags.into_iter().find(|(_, is_given)| *is_given) else { return Ok(()) };
+    let message = format!(
         "{flag} applies only to the files of -f, so it does not go with --from alone; leave it out, \
-         or narrow the plan with --kustomization NAMESPACE/NAME"
-    )
+         or narrow the plan with --kustomization NAMESPACE/NAME\n"
+    );
+    Err(clap::Error::raw(ErrorKind::ArgumentConflict, message))
 }
 
 /// Returns the request, and a line for each file that could not be read.
 fn request(args: &Args) -> anyhow::Result<(Request, Vec<String>)> {
-    check_flags_for_files(args)?;
     if !args.lose.is_empty() {
         return Ok((Request::Loss(args.lose.clone()), Vec::new()));
     }

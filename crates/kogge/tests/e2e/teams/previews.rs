@@ -30,6 +30,6 @@ fn plans_name_the_effects_that_no_render_shows() {
     assert!(!plan.contains("undone"), "{plan}");
     story.team.kogge("plan --from main -n ledger").fails("does not go with --from");
 
-    let loss = story.hub.api.kogge("plan --lose prod-eu").out;
+    let loss = story.hub.api.kogge("plan --lose prod-eu -n ledger").out;
     assert_has(&loss, &["Runs nowhere", "its copy on staging is in another environment"]);
 }

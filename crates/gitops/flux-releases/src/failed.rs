@@ -2,7 +2,7 @@
 //!
 //! An upgrade compares its render with the last successful revision, so it never deletes an object that
 //! only a failed one has added. An uninstall reads the latest revision, so it misses an object that a
-//! failed one has dropped. Both become [leftovers](super::leftovers), except for added data, which is left.
+//! failed one has dropped. Both become [leftovers](super::leftovers), except for data, which stays.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -13,6 +13,7 @@ use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Stored};
 use kogge_sync::{
+    data::may_be_data,
     inventory::key,
     removal::{Cause, Doubt, Fate, Removal},
 };
@@ -62,7 +63,8 @@ impl ReleaseController {
             added.retain(|it| !was_rendered(it));
             if !has_succeeded(&latest.status) {
                 dropped = keys(subject, base).await;
-                dropped.retain(|it| !is_rendered(it));
+                // Nobody has approved the removal of data, and the next revision may render it again.
+                dropped.retain(|it| !is_rendered(it) && !may_be_data(it));
             }
         }
         let dropped = own(subject, dropped).await?;

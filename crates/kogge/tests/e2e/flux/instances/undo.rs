@@ -221,14 +221,17 @@ fn next_release_deletes_the_objects_of_an_interrupted_upgrade_except_for_data() 
 #[test]
 fn uninstall_deletes_an_object_that_a_failed_upgrade_has_dropped() {
     let Some(fleet) = Instances::or_skip(&[]) else { return };
-    let commit = waiting_release(&fleet, &(deployment("1") + EXTRA), "2s");
+    let commit = waiting_release(&fleet, &(deployment("1") + CLAIM + EXTRA), "2s");
     // Helm deletes the dropped objects only after it has applied all others.
     commit(&deployment("2").replace("app: web", "app: other"));
     fleet.hub.shows(format!("get hr web.member1 -n {HOME} -o yaml"), "RetriesExceeded");
     let cluster = fleet.running.member("member1");
     assert_eq!(cluster.get("cm extra -o jsonpath={.metadata.name}"), "extra");
+    let leftovers = format!("hr web.member1 -n {HOME} -o jsonpath={{.status.leftovers}}");
+    assert!(!fleet.hub.get(leftovers).contains("PersistentVolumeClaim"));
     fleet.hub.delete(format!("hr web -n {HOME}"));
     cluster.wait_gone("get cm extra");
+    assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
 }
 
 #[test]

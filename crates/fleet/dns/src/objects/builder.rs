@@ -27,7 +27,10 @@ pub(super) struct Builder<'a> {
     ready: BTreeSet<&'a ObjectKey>,
     /// The bytes of each guest in all entrances.
     guests: BTreeMap<String, usize>,
-    guests_bytes: usize,
+    /// Each guest is sure of an equal part of one half of [`ALL_GUESTS_BYTES`].
+    guest_part: usize,
+    /// The bytes that guests have taken from the other half.
+    beyond_parts: usize,
     /// The bytes of the present entrance's own namespace in it.
     own_bytes: usize,
     /// The namespaces of the names, routes and backends that were left out.
@@ -36,11 +39,14 @@ pub(super) struct Builder<'a> {
 
 impl<'a> Builder<'a> {
     pub fn new(objects: &'a BTreeMap<ObjectKey, Known>) -> Self {
+        let routes = objects.iter().filter(|(_, it)| it.route.is_some());
+        let guests: BTreeSet<_> = routes.map(|(key, _)| &key.namespace).collect();
         Self {
             objects,
             ready: objects.values().filter_map(|it| it.serves.as_ref()).collect(),
             guests: BTreeMap::new(),
-            guests_bytes: 0,
+            guest_part: ALL_GUESTS_BYTES / 2 / guests.len().max(1),
+            beyond_parts: 0,
             own_bytes: 0,
             cut: BTreeSet::new(),
         }
@@ -82,11 +88,12 @@ impl<'a> Builder<'a> {
             self.own_bytes <= ENTRANCES.bytes
         } else {
             let spent = self.guests.entry(namespace.to_owned()).or_default();
+            let beyond = bytes.saturating_sub(self.guest_part.saturating_sub(*spent));
             let fits =
-                *spent + bytes <= GUEST_BYTES && self.guests_bytes + bytes <= ALL_GUESTS_BYTES;
+                *spent + bytes <= GUEST_BYTES && self.beyond_parts + beyond <= ALL_GUESTS_BYTES / 2;
             if fits {
                 *spent += bytes;
-                self.guests_bytes += bytes;
+                self.beyond_parts += beyond;
             }
             fits
         };

@@ -105,4 +105,12 @@ fn routes_of_one_namespace_do_not_push_a_shared_gateway_out() {
     let has_shop = |it: &&Entrance| it.backends.last().unwrap().service.namespace == "shop";
     assert_eq!(report.entries().iter().filter(has_shop).count(), 50);
     assert_eq!(report.cut(), &["ads".to_owned()].into());
+
+    for number in 0..8 {
+        let services = (0..1_000).map(|it| format!("s{it}")).collect();
+        objects.upsert(route(&format!("ads{number}"), services));
+    }
+    let report = objects.entrances();
+    assert_eq!(report.entries().iter().filter(has_shop).count(), 50);
+    assert!(!report.cut().contains("shop"));
 }

@@ -22,6 +22,12 @@ impl Usage {
         self.total < open || own * self.by_share.len() < open
     }
 
+    /// Whether it is worth asking again for the entries that were not admitted. The distance to the last
+    /// eighth keeps a full store from asking after each deletion.
+    pub fn has_room(&self, limit: usize) -> bool {
+        self.total < limit - limit / 4
+    }
+
     pub fn add(&mut self, share: &str, bytes: usize) {
         self.total += bytes;
         *self.by_share.entry(share.to_owned()).or_default() += bytes;

@@ -31,6 +31,8 @@ struct Inner {
     stale: BTreeSet<ObjectKey>,
     usage: Usage,
     limit: usize,
+    /// Whether a slice was left out since the last list began.
+    has_omitted: bool,
     /// Set while the slices may be outdated or incomplete.
     interrupted: Option<Instant>,
     failure: Option<String>,
@@ -47,6 +49,7 @@ impl SliceIndex {
             stale: BTreeSet::new(),
             usage: Usage::default(),
             limit,
+            has_omitted: false,
             interrupted: Some(Instant::now()),
             failure: None,
         })))
@@ -108,6 +111,7 @@ impl Inner {
             && !self.usage.admits(&key.namespace, self.limit)
         {
             *slice = Slice::Omitted;
+            self.has_omitted = true;
         }
         if before != now && self.interrupted.is_none() {
             before.iter().chain(&now).for_each(|(service, _)| self.notify(service));
@@ -170,6 +174,7 @@ impl Sink for SliceIndex {
     fn mark_stale(&self) {
         let mut inner = locks::lock(&self.0);
         inner.set_live(false);
+        inner.has_omitted = false;
         inner.stale = inner.services.keys().cloned().collect();
     }
 
@@ -178,6 +183,11 @@ impl Sink for SliceIndex {
         while let Some(key) = inner.stale.pop_first() {
             inner.take(&key);
         }
+    }
+
+    fn needs_list(&self) -> bool {
+        let inner = locks::lock(&self.0);
+        inner.has_omitted && inner.usage.has_room(inner.limit)
     }
 
     fn report(&self, progress: Progress) {
@@ -215,5 +225,15 @@ mod tests {
         let exported = |namespace| index.exported(&ObjectKey::new(GROUP, IMPORT, namespace, "web"));
         assert!(matches!(exported("ads"), Exporter::Oversized(_)));
         assert_eq!(exported("shop").slices().len(), 1);
+
+        assert!(!index.needs_list());
+        for number in 0..99 {
+            index.remove(&json!({"metadata": {"name": format!("s{number}"), "namespace": "ads"}}));
+        }
+        assert!(index.needs_list());
+        index.mark_stale();
+        add("ads", 99);
+        index.report(Progress::Live);
+        assert!(!index.needs_list() && exported("ads").slices().len() == 1);
     }
 }

@@ -70,6 +70,11 @@ pub trait Sink {
 
     fn report(&self, progress: Progress);
 
+    /// Whether the sink has left out objects and now has room for them. Only a new list brings them back.
+    fn needs_list(&self) -> bool {
+        false
+    }
+
     /// Receives each failure of a list or a watch.
     fn failed(&self, _: &Failure) {}
 }
@@ -253,6 +258,9 @@ impl<S: Sink> Feed<S> {
             return Err(responses::refusal(&self.api, code.unwrap_or(500), &object));
         }
         object::resource_version(&object).clone_into(version);
+        if self.sink.needs_list() {
+            return Err(responses::refusal(&self.api, 410, &Value::Null));
+        }
         Ok(())
     }
 

@@ -231,6 +231,10 @@ impl Sink for MirrorSink {
         self.mirror.remove_stale(&self.cluster);
     }
 
+    fn needs_list(&self) -> bool {
+        self.mirror.has_room_again(&self.cluster)
+    }
+
     fn report(&self, progress: Progress) {
         self.progress.send_modify(|all| drop(all.insert(self.cluster.clone(), progress)));
     }

@@ -106,6 +106,12 @@ impl Contents {
         self.origins.get(origin).map(|it| it.cut.clone()).unwrap_or_default()
     }
 
+    pub fn has_room_again(&self, origin: &str) -> bool {
+        self.origins
+            .get(origin)
+            .is_some_and(|it| !it.cut.is_empty() && it.usage.has_room(self.limit))
+    }
+
     pub fn remove(&mut self, origin: &str, key: &str) {
         let Some(origin) = self.origins.get_mut(origin) else { return };
         let Some((key, object)) = origin.objects.remove_entry(key) else { return };

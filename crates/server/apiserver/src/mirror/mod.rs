@@ -88,6 +88,11 @@ impl Mirror {
         locks::lock(&self.contents).cut(origin)
     }
 
+    /// Whether objects of an origin were left out, and enough others have gone since.
+    pub fn has_room_again(&self, origin: &str) -> bool {
+        locks::lock(&self.contents).has_room_again(origin)
+    }
+
     pub fn remove(&self, origin: &str, object: &Value) {
         locks::lock(&self.contents).remove(origin, &self.key_of(object));
     }

@@ -157,7 +157,9 @@ fn live(scenario: &Scenario<'_>) {
     let of_fleet = "carts customresourcedefinitions ingresses rolebindings roles secrets services";
     let of_nodes = "configmaps csinodes daemonsets deployments nodegroups persistentvolumeclaims \
                     persistentvolumes poddisruptionbudgets storageclasses";
-    let removed = of_fleet.split(' ').chain(of_nodes.split(' '));
+    // An agent that leaves looks for the roles of backups.
+    let of_backups = ["clusterrolebindings", "clusterroles"];
+    let removed = of_fleet.split(' ').chain(of_nodes.split(' ')).chain(of_backups);
     let mut expected: Vec<&str> = removed.chain([AUTHORITY_PATH]).collect();
     expected.sort_unstable();
     assert_eq!(Vec::from_iter(scenario.denied()), expected);

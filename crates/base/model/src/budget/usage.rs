@@ -24,7 +24,7 @@ impl Usage {
 
     /// Whether it is worth asking again for the entries that were not admitted. The distance to the last
     /// eighth keeps a full store from asking after each deletion.
-    pub fn has_room(&self, limit: usize) -> bool {
+    pub fn has_space(&self, limit: usize) -> bool {
         self.total < limit - limit / 4
     }
 

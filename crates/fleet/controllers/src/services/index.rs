@@ -187,7 +187,7 @@ impl Sink for SliceIndex {
 
     fn needs_list(&self) -> bool {
         let inner = locks::lock(&self.0);
-        inner.has_omitted && inner.usage.has_room(inner.limit)
+        inner.has_omitted && inner.usage.has_space(inner.limit)
     }
 
     fn report(&self, progress: Progress) {

@@ -70,7 +70,7 @@ pub trait Sink {
 
     fn report(&self, progress: Progress);
 
-    /// Whether the sink has left out objects and now has room for them. Only a new list brings them back.
+    /// Whether the sink has left out objects and now has space for them. Only a new list brings them back.
     fn needs_list(&self) -> bool {
         false
     }

@@ -232,7 +232,7 @@ impl Sink for MirrorSink {
     }
 
     fn needs_list(&self) -> bool {
-        self.mirror.has_room_again(&self.cluster)
+        self.mirror.has_space_again(&self.cluster)
     }
 
     fn report(&self, progress: Progress) {

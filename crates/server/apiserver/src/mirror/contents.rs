@@ -106,10 +106,10 @@ impl Contents {
         self.origins.get(origin).map(|it| it.cut.clone()).unwrap_or_default()
     }
 
-    pub fn has_room_again(&self, origin: &str) -> bool {
+    pub fn has_space_again(&self, origin: &str) -> bool {
         self.origins
             .get(origin)
-            .is_some_and(|it| !it.cut.is_empty() && it.usage.has_room(self.limit))
+            .is_some_and(|it| !it.cut.is_empty() && it.usage.has_space(self.limit))
     }
 
     pub fn remove(&mut self, origin: &str, key: &str) {

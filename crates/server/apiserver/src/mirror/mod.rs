@@ -89,8 +89,8 @@ impl Mirror {
     }
 
     /// Whether objects of an origin were left out, and enough others have gone since.
-    pub fn has_room_again(&self, origin: &str) -> bool {
-        locks::lock(&self.contents).has_room_again(origin)
+    pub fn has_space_again(&self, origin: &str) -> bool {
+        locks::lock(&self.contents).has_space_again(origin)
     }
 
     pub fn remove(&self, origin: &str, object: &Value) {

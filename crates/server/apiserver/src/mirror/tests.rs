@@ -131,13 +131,13 @@ async fn namespace_with_too_many_objects_leaves_space_for_the_others() {
     assert!(add("shop", "web") <= LIMIT && uids(&mirror).contains(&"web".to_owned()));
     assert_eq!(mirror.cut("eu"), ["ads".to_owned()].into());
 
-    assert!(!mirror.has_room_again("eu"));
+    assert!(!mirror.has_space_again("eu"));
     for number in 0..500 {
         let mut object = pod(&number.to_string(), "");
         object["metadata"]["namespace"] = "ads".into();
         mirror.remove("eu", &object);
     }
-    assert!(mirror.has_room_again("eu"));
+    assert!(mirror.has_space_again("eu"));
     mirror.mark_stale("eu");
-    assert!(!mirror.has_room_again("eu"));
+    assert!(!mirror.has_space_again("eu"));
 }

@@ -220,18 +220,21 @@ fn next_release_deletes_the_objects_of_an_interrupted_upgrade_except_for_data() 
 
 #[test]
 fn uninstall_deletes_an_object_that_a_failed_upgrade_has_dropped() {
+    // An install would wait for a claim to be bound.
+    const VOLUME: &str = "\n---\n{apiVersion: v1, kind: PersistentVolume, metadata: {name: data}, \
+        spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /data}}}";
     let Some(fleet) = Instances::or_skip(&[]) else { return };
-    let commit = waiting_release(&fleet, &(deployment("1") + CLAIM + EXTRA), "2s");
+    let commit = waiting_release(&fleet, &(deployment("1") + VOLUME + EXTRA), "2s");
     // Helm deletes the dropped objects only after it has applied all others.
     commit(&deployment("2").replace("app: web", "app: other"));
     fleet.hub.shows(format!("get hr web.member1 -n {HOME} -o yaml"), "RetriesExceeded");
     let cluster = fleet.running.member("member1");
     assert_eq!(cluster.get("cm extra -o jsonpath={.metadata.name}"), "extra");
     let leftovers = format!("hr web.member1 -n {HOME} -o jsonpath={{.status.leftovers}}");
-    assert!(!fleet.hub.get(leftovers).contains("PersistentVolumeClaim"));
+    assert!(!fleet.hub.get(leftovers).contains("PersistentVolume"));
     fleet.hub.delete(format!("hr web -n {HOME}"));
     cluster.wait_gone("get cm extra");
-    assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
+    assert_eq!(cluster.get("pv data -o jsonpath={.metadata.deletionTimestamp}"), "");
 }
 
 #[test]

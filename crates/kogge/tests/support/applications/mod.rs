@@ -122,8 +122,9 @@ fn check_claims(fleet: &Stage) {
         assert!(output.contains(&line), "{output}");
     }
     let output = why("sts/database-primary");
-    let line = "waiting  persistentvolumeclaim/database-primary: no volume is bound yet on ";
-    assert!(output.contains(line), "{output}");
+    let cause = "persistentvolumeclaim/database-primary: no volume is bound yet on ";
+    let waiting = output.lines().find_map(|it| it.trim_start().strip_prefix("waiting"));
+    assert!(waiting.is_some_and(|it| it.trim_start().starts_with(cause)), "{output}");
     let output = why("deploy/frontend");
     assert!(output.contains("is healthy on 3 of 3 clusters"), "{output}");
 }

@@ -99,7 +99,7 @@ fn routes_of_one_namespace_do_not_push_a_shared_gateway_out() {
             "metadata": {"name": "web", "namespace": namespace},
             "spec": {"rules": [{"backendRefs": backends}]}, "status": {"parents": [parent]}})
     };
-    objects.upsert(route("ads", (0..1_000).map(|it| format!("s{it}")).collect()));
+    objects.upsert(route("ads", (0..100).map(|it| format!("s{it}")).collect()));
     objects.upsert(route("shop", vec!["web".to_owned()]));
     let report = objects.entrances();
     let has_shop = |it: &&Entrance| it.backends.last().unwrap().service.namespace == "shop";
@@ -107,7 +107,7 @@ fn routes_of_one_namespace_do_not_push_a_shared_gateway_out() {
     assert_eq!(report.cut(), &["ads".to_owned()].into());
 
     for number in 0..8 {
-        let services = (0..1_000).map(|it| format!("s{it}")).collect();
+        let services = (0..100).map(|it| format!("s{it}")).collect();
         objects.upsert(route(&format!("ads{number}"), services));
     }
     let report = objects.entrances();

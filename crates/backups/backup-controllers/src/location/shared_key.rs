@@ -1,9 +1,9 @@
 //! Finds out whether clusters have the key of a location with the hub's own backups.
 
 use kogge_api::{kind::HELM_RELEASE, velero::PREFIX_PER_CLUSTER};
-use kogge_backup::data::keys::{ADD_ON, VALUES, in_location, in_values};
+use kogge_backup::data::keys::{ADD_ON, in_location, in_values, values_of};
 use kogge_engine::cache::Cache;
-use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE, yaml};
+use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 /// Whether an object can give Velero a key.
@@ -29,9 +29,4 @@ pub(super) fn is_on_clusters(cache: &Cache, location: &Value) -> bool {
         .filter_map(|it| values_of(&it.value()))
         .chain([release["spec"]["values"].clone()]);
     values.any(|it| !in_values(&it).is_disjoint(&own))
-}
-
-fn values_of(secret: &Value) -> Option<Value> {
-    let text = String::from_utf8(object::secret_data(secret, VALUES)?).ok()?;
-    Some(yaml::documents(&text, yaml::Reading::Kubectl).ok()?.pop()?.value)
 }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_model::object;
+use kogge_model::{object, yaml};
 use serde_json::Value;
 
 /// The name of Velero's release, and the start of the names of its Secrets on the hub.
@@ -20,6 +20,12 @@ pub fn in_file(file: &str) -> BTreeSet<String> {
     let keys =
         settings.filter(|(name, _)| name.trim().eq_ignore_ascii_case("aws_secret_access_key"));
     keys.filter_map(|(_, value)| Some(value.split_whitespace().next()?.to_owned())).collect()
+}
+
+/// The values for the chart in one of its Secrets.
+pub fn values_of(secret: &Value) -> Option<Value> {
+    let text = String::from_utf8(object::secret_data(secret, VALUES)?).ok()?;
+    Some(yaml::documents(&text, yaml::Reading::Kubectl).ok()?.pop()?.value)
 }
 
 pub fn in_values(values: &Value) -> BTreeSet<String> {

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, stream};
 use kogge_api::fleet::Cluster;
-use kogge_backup::data::keys::{CREDENTIALS, VALUES, in_file, in_location};
+use kogge_backup::data::keys::{CREDENTIALS, in_file, in_location, values_of};
 use kogge_bucket::{Location, Secrets};
 use kogge_client::{Client, DeleteOptions};
 use kogge_model::{Resource, object, text::list, well_known::SYSTEM_NAMESPACE};
@@ -140,8 +140,7 @@ pub async fn warn_of_sharing(storage: &Value, files: &[(&str, &str)]) {
 /// The file that an earlier run has given to all clusters.
 pub async fn earlier_shared(hub: &Client) -> anyhow::Result<Option<String>> {
     let secret = kinds::find(hub, &Resource::secrets(), SYSTEM_NAMESPACE, add_on::NAME).await?;
-    let values = object::secret_data(&secret.unwrap_or_default(), VALUES).unwrap_or_default();
-    let values: Value = serde_json::from_slice(&values).unwrap_or_default();
+    let values = secret.as_ref().and_then(values_of).unwrap_or_default();
     Ok(values.pointer(CREDENTIALS).and_then(Value::as_str).map(str::to_owned))
 }
 

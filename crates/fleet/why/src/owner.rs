@@ -12,6 +12,7 @@ use kogge_model::{
     object::{items, text},
     text::{count, list},
 };
+use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use crate::{
@@ -46,11 +47,7 @@ pub fn explain_owner(
 /// Leads to the HelmReleases and Kustomizations in an inventory, which have clusters of their own.
 fn written_owners(owner: &Value) -> Option<String> {
     let entries = items(owner, "/status/inventory/entries").iter();
-    let keys =
-        entries.filter_map(|entry| match text(entry, "/id").split('_').collect::<Vec<_>>()[..] {
-            [namespace, name, group, kind] => Some(ObjectKey::new(group, kind, namespace, name)),
-            _ => None,
-        });
+    let keys = entries.filter_map(|entry| Some(Id::parse(text(entry, "/id"))?.key()));
     let own = ObjectKey::of(owner);
     let is_owner = |it: &ObjectKey| HELM_RELEASE.matches(it) || KUSTOMIZATION.matches(it);
     let written: Vec<_> = keys.filter(|it| is_owner(it) && *it != own).collect();

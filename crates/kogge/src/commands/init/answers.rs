@@ -6,8 +6,8 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail};
-use kogge_model::{names, terminal::is_control, well_known::SYSTEM_NAMESPACE};
-use kogge_placement::reserved::RESERVED_NAMESPACES;
+use kogge_model::{names, terminal::is_control};
+use kogge_placement::reserved::{RESERVED_NAMESPACES, is_system};
 
 /// clap would repeat a refused value, and a URL may have a password. So [`Team::read`] checks them.
 #[derive(Debug, Default, clap::Args)]
@@ -111,9 +111,7 @@ fn label(text: &str) -> Result<String, String> {
 }
 
 fn name(text: &str) -> Result<String, String> {
-    let is_taken = text.starts_with("kube-")
-        || ["default", SYSTEM_NAMESPACE].contains(&text)
-        || RESERVED_NAMESPACES.contains(&text);
+    let is_taken = text == "default" || is_system(text) || RESERVED_NAMESPACES.contains(&text);
     if is_taken {
         return Err(format!("the namespace {text:?} belongs to Kubernetes, kogge or an add-on"));
     }

@@ -26,7 +26,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// A longer line would wrap in a small terminal, and could then not be erased.
 const WIDTH: usize = 79;
 
-/// The message about the hub's recovery. `None` also for a caller who may not read that state.
+/// The message about the hub's recovery. `None` also for a caller who may read nothing.
 async fn recovery(hub: &Client) -> Option<String> {
     let state = hub.raw(RECOVERY_PATH).await.ok()?;
     serde_json::from_str::<Recovering>(&state).ok().map(|state| state.message().text)

@@ -67,8 +67,8 @@ impl Recovering {
     /// Describes the recovery and the command that ends it, for users.
     pub fn message(&self) -> Message {
         let advice = format!(
-            "the hub has placed, moved and deleted nothing since {:.0}; apply the objects that it \
-             lacks, then run: {RECOVERED}",
+            "the hub has placed, moved and deleted nothing since {:.0}; after applying the objects \
+             that it lacks, an admin can run: {RECOVERED}",
             self.since
         );
         let mut message = Message::from(&self.why).advice(&advice);

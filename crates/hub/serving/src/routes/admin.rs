@@ -3,10 +3,11 @@
 use http::{Method, Response};
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{Body, User};
+use kogge_engine::recovery::Recovering;
 use kogge_members::pull::cluster_of;
 use kogge_net::AuthorityError;
 use kogge_plans::plan::clusters_ahead;
-use kogge_protocol::{CLUSTERS, GOSSIP_PATH};
+use kogge_protocol::{CLUSTERS, GOSSIP_PATH, RECOVERY_PATH};
 use kogge_state::{HubState, adopt, ahead, kinds::cluster_key};
 use tokio::task::spawn_blocking;
 
@@ -90,6 +91,11 @@ impl Routes {
                 let ended = self.hub.recovery.end((self.hub.now)());
                 ended.map_err(|it| error(500, "InternalError", &it.to_string()))?;
                 Ok(json_answer(&answer))
+            }
+            // The cause names clusters.
+            _ if self.may_use_path(user, method, RECOVERY_PATH).is_err() => {
+                let why = "the hub recovers from a loss of its data".to_owned();
+                Ok(json_answer(&recovering.map(|it| Recovering { why, ..it })))
             }
             _ => Ok(json_answer(&recovering)),
         }

@@ -89,6 +89,8 @@ impl Routes {
         match route {
             Route::Authority | Route::Identity => {}
             Route::Gossip => self.may_read_gossip(user)?,
+            // A recovery stops the releases of every team.
+            Route::Recovery if head.method == Method::GET && self.may_list_any(user).is_ok() => {}
             Route::FleetKey
             | Route::Ca
             | Route::Revocations

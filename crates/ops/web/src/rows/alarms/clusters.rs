@@ -23,8 +23,7 @@ const RECOVERY: &str = "It places, moves and deletes nothing, so no release and 
 pub(super) async fn recovery(visit: &Visit, clusters: &[Arc<Cluster>]) -> Result<Option<Alarm>> {
     let rights = visit.rights("").await?;
     let found = clusters.iter().find_map(|it| it.recovery.as_ref());
-    let asks_hub = clusters.is_empty() && rights.allow_path("get", RECOVERY_PATH);
-    if found.is_none() && !(asks_hub && visit.is_recovering().await) {
+    if found.is_none() && !(clusters.is_empty() && visit.is_recovering().await) {
         return Ok(None);
     }
     let title = "The hub is in recovery".to_owned();

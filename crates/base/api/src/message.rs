@@ -3,6 +3,7 @@
 use std::{fmt, ops::Deref};
 
 use jiff::Timestamp;
+use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 
 use crate::schema::HasSchema;
@@ -84,6 +85,23 @@ impl Message {
     #[must_use]
     pub fn to(self, goal: &str, command: impl fmt::Display) -> Self {
         self.advice(&format!("to {goal}, run: {command}")).with_command(command)
+    }
+
+    /// As [`Self::to`], for a command that needs rights outside any namespace. The readers of a
+    /// stored message include teams, which have no such rights.
+    #[must_use]
+    pub fn admin_to(self, goal: &str, command: impl fmt::Display) -> Self {
+        self.advice(&format!("to {goal}, an admin can run: {command}")).with_command(command)
+    }
+
+    /// Appends advice with a command that changes `subject`, for those who have rights on it.
+    #[must_use]
+    pub fn to_change(self, subject: &ObjectKey, goal: &str, command: impl fmt::Display) -> Self {
+        if subject.namespace.is_empty() {
+            self.admin_to(goal, command)
+        } else {
+            self.to(goal, command)
+        }
     }
 
     /// Records the helping command of a text that names it in other words than [`Self::to`] does.

@@ -80,7 +80,7 @@ pub fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)> {
 /// The advice for a kind that is left to clusters by mistake.
 pub fn how_to_run(definition: &str) -> String {
     format!(
-        "to change that, run: {run}",
+        "to change that, an admin can run: {run}",
         run = command!("kubectl annotate crd {} {}=false --overwrite", definition, ON_CLUSTERS)
     )
 }

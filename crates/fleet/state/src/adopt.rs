@@ -195,9 +195,9 @@ pub fn message(name: &str) -> Message {
          a new one with the labels, region and taints that the agent remembers; the cluster keeps \
          its workloads and receives no changes"
     );
-    let advice =
-        format!("to accept it, check the Cluster and run {accept} (to remove it, run {remove})");
-    Message::from(cause).advice(&advice).with_command(accept)
+    Message::from(cause)
+        .admin_to("remove it", remove)
+        .admin_to("accept it after a look at the Cluster", accept)
 }
 
 fn adopted_cluster(name: &str, id: &str, now: Timestamp, facts: Facts) -> Value {

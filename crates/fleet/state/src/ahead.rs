@@ -121,7 +121,7 @@ impl Ahead {
             cause = format!("{cause}; {parent} has not passed that revision on (see: {why})");
         }
         let accept = command!("kubectl annotate cluster {} {}-", cluster, ANNOTATION);
-        Message::from(cause).to("accept a rollback instead", accept)
+        Message::from(cause).admin_to("accept a rollback instead", accept)
     }
 }
 

@@ -120,7 +120,7 @@ impl ReleaseController {
         );
         let message = Message::from(cause)
             .advice("for separate windows, give it an instance for each cluster")
-            .to("let changes in now", unfreeze);
+            .admin_to("let changes in now", unfreeze);
         Some(Obstacle::new(reason::WAITING_FOR_WINDOW, message))
     }
 }

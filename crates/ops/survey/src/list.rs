@@ -22,6 +22,9 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// The hub waits only briefly for a cluster's first list, which then goes on.
 const SLOW: &str = "did not answer within";
 
+pub(crate) const ASK: &str = "Ask an admin for that right.";
+const RETRY: &str = "Try again. To find the cause, an admin can run: kogge doctor";
+
 /// The server that holds a list.
 #[derive(Debug, Clone, Copy)]
 pub enum Source<'a> {
@@ -71,24 +74,19 @@ impl Failure {
     /// Returns one reason for all kinds that have failed in this way.
     pub(crate) fn unread_all(&self, kinds: &[Kind]) -> Unread {
         let resources = text::list(kinds.iter().map(Kind::qualified_plural), 4);
-        let ask = "Ask for that right.";
+        let ask = ASK;
         let (reason, fix) = match self {
             Self::DeniedByHub => (format!("You may not list {resources} on the hub."), ask),
             Self::DeniedByCluster => (format!("You may not list {resources} on the cluster."), ask),
             Self::NoProxy => (
                 "You may not send requests to the cluster through the hub.".to_owned(),
-                "Ask for the right to get clusters/proxy on the hub.",
+                "Ask an admin for the right to get clusters/proxy on the hub.",
             ),
             Self::NoMetrics => {
                 ("The cluster has no metrics API.".to_owned(), "Install metrics-server there.")
             }
-            Self::Timeout(limit) => (
-                format!("The server did not answer within {limit:?}."),
-                "Try again, or run: kogge doctor",
-            ),
-            Self::Busy(why) | Self::Unavailable(why) => {
-                (format!("Reading failed: {why}."), "Try again, or run: kogge doctor")
-            }
+            Self::Timeout(limit) => (format!("The server did not answer within {limit:?}."), RETRY),
+            Self::Busy(why) | Self::Unavailable(why) => (format!("Reading failed: {why}."), RETRY),
         };
         Unread { reason, fix: fix.to_owned() }
     }

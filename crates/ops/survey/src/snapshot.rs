@@ -118,7 +118,7 @@ fn only_placed_clusters() -> Unread {
         reason: "You may not list Clusters, so only those with objects that you can see \
                  were read."
             .to_owned(),
-        fix: "Name the clusters with --cluster, or ask for that right.".to_owned(),
+        fix: "Name the clusters with --cluster, or ask an admin for that right.".to_owned(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Describes a decision for the condition `Scheduled`, for events and for `kogge why`.
 
-use kogge_api::work::PolicyReference;
-use kogge_model::{command, omissions, text::count, well_known::INACTIVE};
+use kogge_api::{Message, work::PolicyReference};
+use kogge_model::{command, omissions, shell::Command, text::count, well_known::INACTIVE};
 use kogge_placement::{Policy, Reason};
 use kogge_state::{
     policies::{TAKE_OVER, names_kind_of},
@@ -136,14 +136,16 @@ pub(super) fn is_kept_by_wildcard(template: &Value, holder: &Policy, other: &Pol
 /// The step after which `other` gets a template from its `holder`.
 pub fn how_to_take_over(template: &Value, holder: &Policy, other: &Policy) -> String {
     if is_kept_by_wildcard(template, holder, other) {
-        let policy = match &other.namespace {
-            Some(namespace) => command!("propagationpolicy {} -n {}", other.name, namespace),
-            None => command!("clusterpropagationpolicy {}", other.name),
+        let cause = Message::from("an earlier release of kogge placed the object");
+        let annotate = |policy: Command| command!("kubectl annotate {} {}=true", policy, TAKE_OVER);
+        let message = if let Some(namespace) = &other.namespace {
+            let policy = command!("propagationpolicy {} -n {}", other.name, namespace);
+            cause.to("move it", annotate(policy))
+        } else {
+            let policy = command!("clusterpropagationpolicy {}", other.name);
+            cause.admin_to("move it", annotate(policy))
         };
-        return format!(
-            "an earlier release of kogge placed the object; to move it, run: {run}",
-            run = command!("kubectl annotate {} {}=true", policy, TAKE_OVER)
-        );
+        return message.text;
     }
     "for that a policy must name the object, and have preemption: Always and a higher priority"
         .to_owned()

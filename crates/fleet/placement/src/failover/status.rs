@@ -91,7 +91,7 @@ impl fmt::Display for MoveStatus {
                 f.write_str("waits for its turn: only some workloads move each second")
             }
             Self::WaitsForApproval(guard) => {
-                write!(f, "stays until you approve it with kogge failover approve: {guard}")
+                write!(f, "stays until an admin approves it with kogge failover approve: {guard}")
             }
             Self::ToleratedForever(taint) => {
                 write!(f, "stays: its policy tolerates the taint {taint} without a time limit")

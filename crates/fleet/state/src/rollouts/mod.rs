@@ -180,8 +180,10 @@ impl Rollout {
             "{kind} {name} {state}, so {subject} {stage} lacks the newest change"
         ));
         match status.phase {
-            Phase::WaitingForApproval => cause.to("go on", gate::rollout_command("approve", key)),
-            Phase::Stopped => cause.to("go on", gate::rollout_command("retry", key)),
+            Phase::WaitingForApproval => {
+                cause.to_change(key, "go on", gate::rollout_command("approve", key))
+            }
+            Phase::Stopped => cause.to_change(key, "go on", gate::rollout_command("retry", key)),
             Phase::Undone => {
                 cause.advice("revert or correct the change").awaiting(Awaited::Request)
             }

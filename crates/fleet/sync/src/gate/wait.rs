@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use kogge_api::{Awaited, Condition, Message, condition, reason};
 use kogge_model::{
     ObjectKey, command,
+    shell::Command,
     well_known::{APPROVE_DELETIONS, PAUSED_NAMESPACES},
 };
 
@@ -84,16 +85,21 @@ impl Wait {
             Self::OutsideTenantPolicy(why) | Self::OverQuota(why) => why.into(),
             Self::PoliciesDeleted => "its policies are deleted".into(),
             Self::Closed { cluster, change, times, until, rollout } => {
-                let unfreeze = rollout.as_ref().map_or_else(
-                    || command!("kogge unfreeze {}", cluster).to_string(),
-                    |rollout| rollout_command("unfreeze", rollout),
-                );
                 let subject = subject(*change);
                 let mut message = Message::from(format!(
                     "the {subject} waits until {cluster} can take changes ({times})"
                 ));
                 message.details_mut().until = *until;
-                message.to("let changes in now", unfreeze + " --for 30m")
+                let goal = "let changes in now";
+                match rollout {
+                    Some(rollout) => {
+                        let unfreeze = rollout_command("unfreeze", rollout);
+                        message.to_change(rollout, goal, command!("{} --for 30m", unfreeze))
+                    }
+                    None => {
+                        message.admin_to(goal, command!("kogge unfreeze {} --for 30m", cluster))
+                    }
+                }
             }
             Self::Opening { cluster } => format!("{cluster} has just opened").into(),
             Self::Removal { owner, until } => Message::from(format!("the removal waits {until}"))
@@ -127,9 +133,10 @@ fn restore(cluster: &str, namespace: &str) -> Message {
     let cause = format!(
         "kogge changes nothing in namespace {namespace} of {cluster} while its data is restored"
     );
-    let advice = format!("if that command has stopped, run it again, or give up with: {give_up}");
-    let mut message =
-        Message::from(cause).advice(&advice).with_command(give_up).awaiting(Awaited::Restore);
+    let mut message = Message::from(cause)
+        .advice("a restore that has stopped can be started again")
+        .admin_to("give it up", give_up)
+        .awaiting(Awaited::Restore);
     namespace.clone_into(&mut message.details_mut().namespace);
     message
 }
@@ -142,11 +149,41 @@ pub fn approval(ObjectKey { kind, namespace, name, .. }: &ObjectKey) -> String {
 }
 
 /// `kogge rollout VERB` for a rollout of either scope.
-pub fn rollout_command(verb: &str, rollout: &ObjectKey) -> String {
+pub fn rollout_command(verb: &str, rollout: &ObjectKey) -> Command {
     let ObjectKey { namespace, name, .. } = rollout;
     if namespace.is_empty() {
-        command!("kogge rollout {} {}", verb, name).to_string()
+        command!("kogge rollout {} {} --cluster-wide", verb, name)
     } else {
-        command!("kogge rollout {} {} -n {}", verb, name, namespace).to_string()
+        command!("kogge rollout {} {} -n {}", verb, name, namespace)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_api::kind::{CLUSTER_ROLLOUT, ROLLOUT};
+
+    use super::*;
+
+    #[test]
+    fn advice_names_an_admin_unless_its_command_stays_in_a_namespace() {
+        let advice = |rollout: Option<ObjectKey>| {
+            let wait = Wait::Closed {
+                cluster: "eu".to_owned(),
+                change: Change::Version,
+                times: "frozen".to_owned(),
+                until: None,
+                rollout: rollout.map(Box::new),
+            };
+            wait.message().text.split_once("in now, ").unwrap().1.to_owned()
+        };
+        assert_eq!(advice(None), "an admin can run: kogge unfreeze eu --for 30m");
+        assert_eq!(
+            advice(Some(CLUSTER_ROLLOUT.key("", "all"))),
+            "an admin can run: kogge rollout unfreeze all --cluster-wide --for 30m"
+        );
+        assert_eq!(
+            advice(Some(ROLLOUT.key("shop", "web"))),
+            "run: kogge rollout unfreeze web -n shop --for 30m"
+        );
     }
 }

@@ -67,7 +67,7 @@ pub fn minor_of(cluster: &Cluster) -> Option<Minor> {
 pub fn unknown_version() -> Unread {
     Unread {
         reason: "The version of Kubernetes is unknown.".to_owned(),
-        fix: "A cluster reports it when it has connected: kogge doctor".to_owned(),
+        fix: "A cluster reports it when it has connected. To find the cause, an admin can run: kogge doctor".to_owned(),
     }
 }
 

@@ -8,9 +8,7 @@ use kogge_client::{Client, encode};
 use kogge_model::{Resource, json::text};
 use serde_json::Value;
 
-use crate::list::Failure;
-
-const ASK: &str = "Ask for that right.";
+use crate::list::{ASK, Failure};
 
 /// A list with more pages counts as one without an end.
 const MOST_PAGES: usize = 5000;

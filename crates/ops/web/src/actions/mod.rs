@@ -25,7 +25,7 @@ use maud::{Markup, html};
 use self::plan::{Plan, Request};
 pub use self::{
     confirm::{Submitted, page, submit},
-    stages::{approval, changes, rollout_command},
+    stages::{approval, changes},
 };
 use crate::{data::Visit, kinds, problem::Result};
 

@@ -4,8 +4,9 @@ use kogge_api::{
     read,
     rollout::{Phase, RolloutRequest, RolloutStatus, StagedRollout},
 };
-use kogge_model::{ObjectKey, command, object, shell::Command};
+use kogge_model::{ObjectKey, command, object};
 use kogge_plan::Approval;
+use kogge_sync::gate::rollout_command;
 use maud::{Markup, html};
 use serde_json::json;
 
@@ -45,14 +46,6 @@ pub(super) async fn plan(request: &Request<'_>, asked: RolloutRequest) -> Result
 pub fn approval(key: &ObjectKey, asked: RolloutRequest, status: &RolloutStatus) -> Approval {
     let annotation = asked.annotation().to_owned();
     Approval { objects: vec![key.clone()], annotation, value: asked.value(status) }
-}
-
-/// Returns `kogge rollout VERB` with the arguments that name the rollout.
-pub fn rollout_command(verb: &str, key: &ObjectKey) -> Command {
-    match key.namespace.as_str() {
-        "" => command!("kogge rollout {} {} --cluster-wide", verb, key.name),
-        namespace => command!("kogge rollout {} {} -n {}", verb, key.name, namespace),
-    }
 }
 
 /// The objects of the newest revision. A plan leaves out those that its user may not read.

@@ -8,7 +8,7 @@ use kogge_rig::{
 use kogge_testkit::Api;
 
 const VALUE: &str = "get configmap settings -n shop -o jsonpath=<{.data.value}>";
-const UNFREEZE: &str = "to let changes in now, run: kogge unfreeze member2 --for 30m";
+const UNFREEZE: &str = "to let changes in now, an admin can run: kogge unfreeze member2 --for 30m";
 
 /// Returns the fleet, its hub, an open cluster, and the one that [`close`] freezes.
 fn start() -> (Rig, [Api; 3]) {

@@ -57,7 +57,7 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         "Shell" => shell::tab(visit, &subject).await?,
         "YAML" => (subject.kubectl("get -o yaml"), manifest(visit, &subject).await?),
         _ if let Some(rollout) = subject.rollout() => (
-            actions::rollout_command("status", &rollout.key).into(),
+            kogge_sync::gate::rollout_command("status", &rollout.key).into(),
             Box::pin(rollouts::overview(visit, &rollout)).await?,
         ),
         _ => (subject.kubectl("describe"), overview(visit, &subject, explanation.as_ref()).await?),

@@ -1,5 +1,6 @@
 //! The promises that every history must keep.
 
+mod advice;
 mod end;
 mod excuses;
 mod routes;
@@ -47,7 +48,7 @@ const RESTORED: &str = "a restore that has completed has brought its objects and
 const PAUSED: &str = "kogge changes nothing in a namespace whose data is being restored";
 pub const OF_TEMPLATES: [&str; 2] = [GREEN_TEMPLATE, SEEN_TEMPLATE];
 pub const OF_TRAFFIC: [&str; 3] = [NAMED, WITHDRAWN, IMPORTED];
-pub const FLOORS: [Floor; 21] = [
+pub const FLOORS: [Floor; 22] = [
     (STAYS, 100),
     (FROZEN, 5),
     (PLANNED, 50),
@@ -69,6 +70,7 @@ pub const FLOORS: [Floor; 21] = [
     (NAMED, 4),
     (WITHDRAWN, 0),
     (IMPORTED, 0),
+    (advice::RUNNABLE, 1),
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -458,6 +460,7 @@ impl Promises {
                 self.check_crashes(world, at);
             }
         }
+        self.check_advice(world);
         if world.is(State::HasTraffic) {
             self.check_imports(world);
         }

@@ -144,7 +144,7 @@ test("a recovering hub comes first, and its clusters do not count as ready", asy
   await shows(restarted, ".cards", "waits for the hub");
   await audit(restarted, "recovery");
 
-  const team = await teams.signIn(browser, "search", "/ui/");
+  const team = await teams.signIn(browser, "books", "/ui/");
   await shows(team, ".alarm:first-child", /The hub is in recovery.*An administrator ends/);
   assert.doesNotMatch(await team.locator("main").textContent(), /kogge recovery end/);
 });

@@ -60,6 +60,22 @@ pub async fn select(hub: &Client, terms: &[String]) -> anyhow::Result<Vec<Cluste
     Ok(selected.into_iter().cloned().collect())
 }
 
+/// Leaves out the read-only clusters that a pattern or a label has selected. Fails for one that a term
+/// names, and if the terms select no other.
+pub fn managed(mut clusters: Vec<Cluster>, terms: &[String]) -> anyhow::Result<Vec<Cluster>> {
+    let read_only: Vec<_> = clusters.extract_if(.., |it| it.spec.is_read_only()).collect();
+    for cluster in &read_only {
+        let name = &cluster.metadata.name;
+        if terms.contains(name) || clusters.is_empty() && !terms.is_empty() {
+            bail!(
+                "nothing was changed: {}",
+                kogge_api::fleet::read_only(cluster).unwrap_or_default()
+            );
+        }
+    }
+    Ok(clusters)
+}
+
 /// The error for a name or a pattern that none of the `known` clusters has.
 pub fn no_match(pattern: &str, known: &[String]) -> anyhow::Error {
     let hint = suggestion(pattern, known.iter().map(String::as_str));

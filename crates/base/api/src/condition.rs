@@ -32,6 +32,10 @@ pub const HUB_RECOVERING: &str = "HubRecovering";
 pub const AHEAD_OF_HUB: &str = "AheadOfHub";
 /// A Cluster whose agent reports only a part of some lists, since they exceed their budgets.
 pub const REPORT_INCOMPLETE: &str = "ReportIncomplete";
+/// kogge changes nothing on the Cluster. The reason is `ClusterReadOnly` while the cluster gives it no
+/// right to write, and then `ClusterNotAccepted` until an admin has accepted the plan. It is
+/// `RightsMissing` if a cluster with objects of the fleet has taken the rights back.
+pub const READ_ONLY: &str = "ReadOnly";
 /// The cluster exports and imports the Services of its cluster set.
 pub const SERVICES_SHARED: &str = "ServicesShared";
 

@@ -127,6 +127,7 @@ pub const WAITING_FOR_RESTORE: &str = "WaitingForRestore";
 pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";
 pub const OUTSIDE_TENANT_POLICY: &str = "OutsideTenantPolicy";
 pub const CLUSTER_NOT_ACCEPTED: &str = "ClusterNotAccepted";
+pub const CLUSTER_READ_ONLY: &str = "ClusterReadOnly";
 /// A removal waits for the next owner, for a dependent, or for a finalizer.
 pub const REMOVAL_WAITS: &str = "RemovalWaits";
 
@@ -142,6 +143,7 @@ pub fn is_at_gate(reason: &str) -> bool {
         WAITING_FOR_STAGE,
         WAITING_FOR_RESTORE,
         CLUSTER_NOT_ACCEPTED,
+        CLUSTER_READ_ONLY,
         REMOVAL_WAITS,
     ]
     .contains(&reason)

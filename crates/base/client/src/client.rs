@@ -13,6 +13,7 @@ use crate::{
     forward::{self, ResponseBody, Transports},
     kinds::Kinds,
     limits::{Allowance, Size},
+    read_only::Lock,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -34,6 +35,8 @@ pub struct Client {
     pub(crate) answer: Part,
     /// See [`Client::of_own_server`].
     pub(crate) is_own_server: bool,
+    /// See [`Client::read_only`]. `kube` has the same lock.
+    pub(crate) lock: Option<Lock>,
 }
 
 /// Returns the reason why a client may not write now, if there is one.
@@ -60,6 +63,7 @@ impl Client {
             on_warning: None,
             answer: Part::Whole,
             is_own_server: false,
+            lock: None,
         }
     }
 
@@ -126,7 +130,11 @@ impl Client {
     /// with any status. `hyper::upgrade::on` takes over its connection after status 101.
     pub async fn forward(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Error> {
         let path = request.uri().path().to_owned();
-        let request = self.with_headers(request);
+        let (head, body) = self.with_headers(request).into_parts();
+        if let Some(refusal) = self.lock.as_ref().and_then(|it| it.refusal(&head, &body)) {
+            return Ok(refusal);
+        }
+        let request = Request::from_parts(head, body);
         let response = match &self.transports {
             Some(transports) => transports.forward(request).boxed().await,
             None => forward::send(&self.kube, request).boxed().await,

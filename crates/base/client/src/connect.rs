@@ -37,6 +37,8 @@ pub struct Credentials {
     pub tls_server_name: Option<String>,
     /// The proxy for this server. `None` leaves the choice to `HTTPS_PROXY`.
     pub proxy_url: Option<String>,
+    /// A client with these credentials is [read-only](Client::read_only).
+    pub is_read_only: bool,
 }
 
 impl fmt::Debug for Credentials {
@@ -80,12 +82,15 @@ pub async fn from_token(
     credentials: &Credentials,
     dial: Option<Dial>,
 ) -> Result<Client, ConnectError> {
-    from_settings(with_token(credentials).await?, dial).await
+    let client = from_settings(with_token(credentials).await?, dial).await?;
+    Ok(if credentials.is_read_only { client.read_only() } else { client })
 }
 
 /// Like [`from_token`], for a server on this machine. It ignores `HTTPS_PROXY`.
 pub async fn from_token_without_proxy(credentials: &Credentials) -> Result<Client, ConnectError> {
-    from_settings(Settings { proxy_url: None, ..with_token(credentials).await? }, None).await
+    let settings = Settings { proxy_url: None, ..with_token(credentials).await? };
+    let client = from_settings(settings, None).await?;
+    Ok(if credentials.is_read_only { client.read_only() } else { client })
 }
 
 async fn with_token(credentials: &Credentials) -> Result<Settings, ConnectError> {

@@ -5,7 +5,7 @@
 //! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
 //! [`tunnel`] (a cluster that cannot be dialled). `connect` creates a client from a `kubeconfig`,
 //! with a `transport` that has `tls` and a `login`. [`kubeconfig_files`] finds and merges the
-//! files of a user. `limits` bounds each answer.
+//! files of a user. `limits` bounds each answer, and `read_only` keeps writes back.
 
 mod address;
 mod client;
@@ -28,6 +28,7 @@ mod oidc;
 mod polite;
 mod proxy;
 mod raw;
+mod read_only;
 mod rights;
 mod send;
 mod stream;
@@ -49,6 +50,7 @@ pub use http2::connect_http2;
 pub use kinds::Discovery;
 pub use limits::{Allowance, Size};
 pub use proxy::Proxy;
+pub use read_only::NamedWrite;
 pub use rights::Access;
 pub use tls::tls_config;
 pub use verbs::{Apply, DeleteOptions};

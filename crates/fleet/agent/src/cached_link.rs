@@ -172,7 +172,7 @@ impl DesiredCache {
 
     /// Whether a stream with this first message comes from the agent's own hub.
     fn is_own_hub(&self, first: &Desired) -> bool {
-        let Desired::Begin { hub } = first else { return false };
+        let (Desired::Begin { hub } | Desired::ReadOnly { hub, .. }) = first else { return false };
         if *hub != self.hub {
             tracing::warn!(hub, "ignoring another hub than {}", self.hub);
         }

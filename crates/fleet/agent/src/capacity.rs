@@ -63,13 +63,14 @@ impl Capacity {
     }
 
     /// Probes the cluster, and reports each change. Never returns.
-    pub async fn run(mut self, times: &Times) {
+    pub async fn run(mut self, times: &Times, is_read_only: bool) {
         let mut new_times = times.changes();
         let mut state = ClusterState {
             accepts_slices: true,
             shares_services: true,
             watches_instances: true,
             holds_namespaces: true,
+            is_read_only,
             ..ClusterState::default()
         };
         let mut reported = None;

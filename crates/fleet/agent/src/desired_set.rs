@@ -101,6 +101,10 @@ impl DesiredSet {
                 self.autoscalers.clone_from(all);
                 return self.complete && is_new;
             }
+            // An agent that restarts without its hub must not scale again.
+            Desired::ReadOnly { .. } => {
+                return !std::mem::take(&mut self.autoscalers).is_empty() && self.complete;
+            }
             Desired::Times(times) => {
                 self.ahead.clone_from(&times.ahead);
                 let mut times = times.clone();

@@ -5,7 +5,8 @@
 //! clusters that connect to the hub. Reading order: [`link`] (the messages between hub and agent),
 //! `tracked_object` (the state of one object), `decide` (the rules, pure), `run` (the loop),
 //! `effects` (writes to the cluster). `scale` adds and removes nodes, and `instances` repairs the
-//! objects that the hub has applied itself. `services` serves a cluster set.
+//! objects that the hub has applied itself. `services` serves a cluster set. `read_only` takes the
+//! place of all these on a cluster that kogge may not change.
 //! [`remote_link`] connects to a hub over HTTP,
 //! and `cached_link` stores the last desired state on disk. [`election`] selects one
 //! of several agents, and [`summary`] prepares the hub for the loss of an agent.
@@ -36,6 +37,7 @@ mod namespaces;
 mod other_autoscalers;
 mod probe;
 mod quotas;
+mod read_only;
 mod released;
 pub mod remote_link;
 mod repair;

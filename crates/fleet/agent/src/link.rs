@@ -121,6 +121,13 @@ pub enum Desired {
         /// The id of the hub's store, which identifies the hub.
         hub: String,
     },
+    /// The cluster is read-only. Its stream has no other messages, and the next `Begin` ends that.
+    /// Older agents skip it.
+    ReadOnly {
+        hub: String,
+        /// As in [`Desired::Autoscalers`]. With `None` the agent keeps those that it has.
+        autoscalers: Option<BTreeMap<String, Value>>,
+    },
     Put(Arc<Work>),
     Remove {
         key: ObjectKey,
@@ -338,6 +345,9 @@ pub struct ClusterState {
     /// False for older agents, which skip the namespaces that are ahead of the hub.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub holds_namespaces: bool,
+    /// The agent has started with a read-only client, so no hub can make it write.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_read_only: bool,
     /// The namespaces in which the agent changes nothing. Older agents cannot pause.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub paused: BTreeSet<String>,

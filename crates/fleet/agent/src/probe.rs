@@ -77,7 +77,11 @@ async fn next_failure(client: &Client) -> Failure {
 async fn read_facts(client: &Client, view: &View, state: &mut ClusterState) -> Result<(), Error> {
     let version = client.raw("/version").await?;
     let version: serde_json::Value = serde_json::from_str(&version).unwrap_or_default();
-    let system = client.get_metadata(&Resource::namespaces(), "", KUBE_SYSTEM).await?;
+    let system = match client.get_metadata(&Resource::namespaces(), "", KUBE_SYSTEM).await {
+        // The id keeps two agents from writing to one cluster.
+        Err(error) if error.is_forbidden() && client.is_read_only() => serde_json::Value::Null,
+        found => found?,
+    };
     let all = client.discover().await?;
     view.set_served(&all);
     let mut served: BTreeMap<String, Vec<(String, String)>> = BTreeMap::new();

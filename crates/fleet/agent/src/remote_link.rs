@@ -231,11 +231,13 @@ impl Inner {
                     self.contact.log_pause(&why);
                     self.resend_all();
                 }
-                Ok(HubMessage::Desired(Desired::Begin { hub })) if hub != self.hub => {
+                Ok(HubMessage::Desired(Desired::Begin { hub } | Desired::ReadOnly { hub, .. }))
+                    if hub != self.hub =>
+                {
                     return Ok(Ended::OtherHub(hub));
                 }
                 Ok(HubMessage::Desired(desired)) => {
-                    if matches!(desired, Desired::Begin { .. }) {
+                    if matches!(desired, Desired::Begin { .. } | Desired::ReadOnly { .. }) {
                         has_begun = true;
                         self.contact.set(HubContact::Connected, "");
                         self.resend_all();

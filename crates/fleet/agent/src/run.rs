@@ -9,7 +9,7 @@ use futures::{FutureExt as _, StreamExt as _};
 use kogge_client::watch::WatchEvent;
 use kogge_model::{backoff::Backoff, well_known::DEFINITION_GROUP};
 use tokio::{
-    sync::{mpsc, watch},
+    sync::{Notify, mpsc, watch},
     task::JoinSet,
     time::Instant,
 };
@@ -23,6 +23,7 @@ use crate::{
     link::{Desired, HubLink},
     meter::{Meter, ObjectRequests, Operation},
     namespaces::Namespaces,
+    read_only,
     released::Unavailable,
     scale::{Autoscalers, NodeScaler},
     services::{self, Membership, lost::LostClusters},
@@ -45,7 +46,7 @@ const OWNER_CHECK: Duration = Duration::from_secs(30);
 const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(5));
 
 /// Wait before the agent reopens the stream of desired state.
-const RECONNECT_DELAY: Duration = Duration::from_millis(500);
+pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 /// Runs until `stop` changes or its sender is dropped. Leaves the cluster as it is.
 pub async fn run(config: Config, stop: watch::Receiver<()>) {
@@ -60,12 +61,26 @@ pub async fn run_in(
     lost: watch::Receiver<LostClusters>,
     mut stop: watch::Receiver<()>,
 ) {
-    let stopped = async {
-        // An error means that the sender was dropped, which also ends the agent.
-        let _ = stop.changed().await;
+    let alternate = async {
+        loop {
+            if !config.client.is_read_only() {
+                Box::pin(manage(&config, namespaces.clone(), lost.clone())).await;
+            }
+            Box::pin(read_only::run(&config)).await;
+        }
     };
+    tokio::select! {
+        // An error means that the sender was dropped, which also ends the agent.
+        _ = stop.changed() => {}
+        () = alternate => {}
+    }
+    tracing::info!(cluster = config.cluster, "agent stopped");
+}
+
+/// Runs all tasks that change the cluster, until the hub makes it read-only.
+async fn manage(config: &Config, namespaces: Namespaces, lost: watch::Receiver<LostClusters>) {
     let (meter, mut requests) = Meter::new(config.link.clone());
-    let config = Config { link: meter.clone(), ..config };
+    let config = Config { link: meter.clone(), ..config.clone() };
     let (to_instances, watchlists) = mpsc::unbounded_channel();
     let shared = Shared { namespaces, to_instances: Some(to_instances), ..Shared::default() };
     let view = &shared.view;
@@ -85,11 +100,11 @@ pub async fn run_in(
         definitions: &shared.definitions,
     };
     tokio::select! {
-        () = stopped => {}
+        () = shared.read_only.notified() => {}
         () = reconcile_repeatedly(&config, &shared, &meter, &mut requests) => {}
         () = meter.run(view) => {}
         () = Box::pin(view.entrances.follow(&config, &shared.namespaces)) => {}
-        () = capacity.run(&shared.times) => {}
+        () = capacity.run(&shared.times, false) => {}
         () = view.follow(&config.client, config.now) => {}
         () = crate::other_autoscalers::follow(&config.client, view, config.now) => {}
         () = scaler.run() => {}
@@ -98,7 +113,6 @@ pub async fn run_in(
         () = Box::pin(instances) => {}
         () = autoscaled::follow(&config.client, &shared.autoscaled) => {}
     }
-    tracing::info!(cluster = config.cluster, "agent stopped");
 }
 
 /// State that the tasks of the agent share.
@@ -118,6 +132,8 @@ struct Shared {
     owned: watch::Sender<Option<usize>>,
     /// Changes of the CustomResourceDefinitions that kogge owns.
     definitions: watch::Sender<()>,
+    /// The hub has made the cluster read-only.
+    read_only: Notify,
 }
 
 impl Shared {
@@ -126,6 +142,7 @@ impl Shared {
         self.membership.send_if_modified(|it| it.update(desired));
         match desired {
             Desired::Times(times) => self.times.set(times.clone()),
+            Desired::ReadOnly { .. } => self.read_only.notify_one(),
             Desired::Begin { .. } | Desired::Watch { .. } | Desired::Complete => {
                 // The receiver ends only with the agent.
                 self.to_instances.iter().for_each(|it| drop(it.send(desired.clone())));

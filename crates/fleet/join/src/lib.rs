@@ -64,6 +64,7 @@ fn address(cluster: &Value) -> Result<Credentials> {
         insecure_skip_tls_verification: cluster["insecure-skip-tls-verify"] == true,
         tls_server_name: field("tls-server-name"),
         proxy_url: field("proxy-url"),
+        is_read_only: false,
     })
 }
 

@@ -28,6 +28,7 @@ pub enum Omitted {
     Forbidden(String),
     /// The hub has adopted the cluster, and nobody has accepted it.
     NotAccepted,
+    ReadOnly,
     Leaving,
     /// The template is a Job or a Pod that has ended, and would run again there.
     HasEnded,
@@ -82,6 +83,7 @@ impl Omitted {
             Self::Reserved(_) => "reserved the namespace",
             Self::Forbidden(_) => "not allowed by a TenantPolicy",
             Self::NotAccepted => "not accepted",
+            Self::ReadOnly => "read-only",
             Self::Leaving => "being removed",
             Self::HasEnded => "would run it again",
             Self::MovedOff(_) => "failed or drained",
@@ -122,6 +124,7 @@ impl fmt::Display for Omitted {
             }
             Self::Forbidden(policy) => write!(f, "TenantPolicy {policy} does not allow it"),
             Self::NotAccepted => f.write_str("the hub has adopted it, and nobody has accepted it"),
+            Self::ReadOnly => f.write_str("it is read-only"),
             Self::Leaving => f.write_str("it is being removed from the fleet"),
             Self::HasEnded => f.write_str("the object has ended, and would run again there"),
             Self::MovedOff(why) => write!(f, "the workload was moved away {why}"),
@@ -175,13 +178,14 @@ pub fn filter(
     if let Some(why) = affinity.and_then(|it| mismatch(it, cluster)) {
         return Some(why);
     }
-    if has_it {
+    if has_it && !cluster.trust.is_only_shown() {
         return None;
     }
     match cluster.exclusion(Some(template.namespace)) {
         Some(Exclusion::Reserved(namespace)) => return Some(Omitted::Reserved(namespace)),
         Some(Exclusion::Forbidden(policy)) => return Some(Omitted::Forbidden(policy)),
         Some(Exclusion::NotAccepted) => return Some(Omitted::NotAccepted),
+        Some(Exclusion::ReadOnly) => return Some(Omitted::ReadOnly),
         None => {}
     }
     if let Some(taint) = untolerated(&cluster.taints, tolerations) {

@@ -19,6 +19,7 @@ pub fn selects(policy: &Policy, cluster: &Cluster, has_it: bool) -> bool {
     // and is in place to take its objects over.
     let exclusion = cluster.exclusion(policy.namespace.as_deref());
     let is_open = !cluster.deleting
+        && cluster.trust.may_write()
         && matches!(exclusion, None | Some(Exclusion::NotAccepted))
         && untolerated(&cluster.taints, tolerations).is_none()
         && takes_new(cluster, tolerations);
@@ -29,6 +30,9 @@ pub fn selects(policy: &Policy, cluster: &Cluster, has_it: bool) -> bool {
 pub fn obstacle(policy: &Policy, cluster: &Cluster) -> Option<String> {
     if !selects(policy, cluster, true) || cluster.deleting || cluster.forbidden_by.is_some() {
         return None;
+    }
+    if !cluster.trust.may_write() {
+        return Some("is read-only".to_owned());
     }
     let tolerations = &policy.spec.placement.cluster_tolerations;
     let taint = untolerated(&cluster.taints, tolerations);

@@ -4,9 +4,9 @@
 //! its addresses in DNS, its exports, its checks, and its pods in a tenant's view. The facts are
 //! private, so that no feature composes an answer of its own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use kogge_api::hub_annotations::ADOPTED;
+use kogge_api::{fleet, hub_annotations::ADOPTED};
 
 use crate::reserved::{self, Reserved, is_system};
 
@@ -14,20 +14,47 @@ use crate::reserved::{self, Reserved, is_system};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trust {
     is_unaccepted: bool,
+    access: Access,
     /// The namespaces that are reserved on this cluster alone.
     reserved: BTreeSet<String>,
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Access {
+    #[default]
+    Managed,
+    /// The cluster has taken kogge's rights back, and still has objects of the fleet.
+    Revoked,
+    ReadOnly,
+}
+
 impl Trust {
-    pub fn of(annotations: &BTreeMap<String, String>) -> Self {
+    pub fn of(cluster: &fleet::Cluster) -> Self {
+        let annotations = &cluster.metadata.annotations;
+        let access = match fleet::read_only(cluster) {
+            None => Access::Managed,
+            Some(_) if cluster.spec.is_read_only() => Access::ReadOnly,
+            Some(_) => Access::Revoked,
+        };
         Self {
+            access,
             is_unaccepted: annotations.contains_key(ADOPTED),
             reserved: reserved::on_cluster(annotations),
         }
     }
 
     pub fn is_accepted(&self) -> bool {
-        !self.is_unaccepted
+        !self.is_unaccepted && self.may_write()
+    }
+
+    pub fn may_write(&self) -> bool {
+        self.access == Access::Managed
+    }
+
+    /// Whether the hub only shows the cluster. It then has nothing of the fleet, and is no part of
+    /// a stage, a cluster set or a majority.
+    pub fn is_only_shown(&self) -> bool {
+        self.access == Access::ReadOnly
     }
 
     #[must_use]
@@ -39,7 +66,7 @@ impl Trust {
     /// The facts for the objects of a ClusterPropagationPolicy, which no reservation keeps out.
     #[must_use]
     pub fn without_reservations(&self) -> Self {
-        Self { is_unaccepted: self.is_unaccepted, reserved: BTreeSet::new() }
+        Self { reserved: BTreeSet::new(), ..*self }
     }
 }
 
@@ -65,6 +92,8 @@ pub enum Exclusion {
     Forbidden(String),
     /// Its labels and addresses are only the claims of its agent.
     NotAccepted,
+    /// kogge may not write to the cluster.
+    ReadOnly,
 }
 
 impl Exclusion {
@@ -75,6 +104,7 @@ impl Exclusion {
                 format!("TenantPolicy {policy} does not allow cluster {cluster}")
             }
             Self::NotAccepted => format!("nobody has accepted cluster {cluster}"),
+            Self::ReadOnly => format!("cluster {cluster} is read-only"),
         }
     }
 }
@@ -111,7 +141,10 @@ impl Trust {
         if let Some(policy) = forbidden_by {
             return Some(Exclusion::Forbidden(policy.to_owned()));
         }
-        self.is_unaccepted.then_some(Exclusion::NotAccepted)
+        if self.is_unaccepted {
+            return Some(Exclusion::NotAccepted);
+        }
+        (!self.may_write()).then_some(Exclusion::ReadOnly)
     }
 }
 
@@ -135,7 +168,9 @@ mod tests {
 
     #[test]
     fn adopted_cluster_counts_for_nobody() {
-        let trust = Trust::of(&[(ADOPTED.to_owned(), "today".to_owned())].into());
+        let mut cluster = fleet::Cluster::named("eu");
+        cluster.metadata.annotations.insert(ADOPTED.to_owned(), "today".to_owned());
+        let trust = Trust::of(&cluster);
         let answer =
             trust.without_reservations().exclusion(Requester::Fleet, &Reserved::default(), None);
         assert_eq!(answer, Some(Exclusion::NotAccepted));

@@ -1,6 +1,7 @@
 //! The context that the hub's own controllers share.
 
 use std::{
+    collections::BTreeSet,
     ops::Deref,
     sync::{Arc, OnceLock},
 };
@@ -22,6 +23,7 @@ use crate::{
     health::StoredRules,
     moves::Moves,
     node_history::NodeHistories,
+    policies::is_parent_kind,
     rendered::Rendered,
     reports::ReportEvent,
     rollouts::Rollouts,
@@ -56,6 +58,14 @@ impl Context {
             .as_ref()
             .and_then(kogge_api::flux::Instance::of)
             .is_some_and(|it| it.cluster == cluster)
+    }
+
+    /// The templates that are placed on a cluster, its other works, and its instances.
+    pub fn objects_on(&self, cluster: &str) -> BTreeSet<ObjectKey> {
+        let owners = self.cache.keys(|(group, kind)| is_parent_kind(group, kind));
+        let instances = owners.into_iter().filter(|it| self.has_instance(cluster, it));
+        let works = self.works.of_cluster(cluster).into_iter().map(|it| it.key.clone());
+        instances.chain(works).chain(self.cache.templates_on(cluster)).collect()
     }
 
     pub fn api(&self, cluster: &str) -> Result<Arc<ClusterApi>, String> {

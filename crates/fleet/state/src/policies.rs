@@ -43,7 +43,7 @@ pub struct Policies {
     /// The policies that make instances of Kustomizations and HelmReleases.
     for_instances: Arc<RwLock<Arc<PolicyIndex>>>,
     overrides: Arc<RwLock<Arc<Overrides>>>,
-    clusters: Arc<RwLock<Arc<Vec<Cluster>>>>,
+    clusters: Arc<RwLock<Clusters>>,
     reserved: Arc<RwLock<Reserved>>,
     all_overwrite: bool,
     quotas: Quotas,
@@ -51,6 +51,23 @@ pub struct Policies {
     pub selections: Selections,
     pub peers: PeerIndex,
     pub units: Units,
+}
+
+/// Both lists are sorted by name.
+#[derive(Default)]
+struct Clusters {
+    all: Arc<Vec<Cluster>>,
+    /// Those that the hub does not only show. `None` if that is all.
+    managed: Option<Arc<Vec<Cluster>>>,
+}
+
+impl Clusters {
+    fn update_managed(&mut self) {
+        let is_managed = |it: &&Cluster| !it.trust.is_only_shown();
+        let has_others = !self.all.iter().all(|it| is_managed(&it));
+        self.managed =
+            has_others.then(|| Arc::new(self.all.iter().filter(is_managed).cloned().collect()));
+    }
 }
 
 impl Policies {
@@ -135,7 +152,7 @@ impl Policies {
             }
         }
         // The first cluster beyond a small fleet changes the form of all messages.
-        let name = &before.or(now).filter(|_| self.clusters().len() > SMALL_FLEET + 1)?.name;
+        let name = &before.or(now).filter(|_| self.all_clusters().len() > SMALL_FLEET + 1)?.name;
         let selects = |policy: &&Policy| {
             before.into_iter().chain(now).any(|it| may_select(&policy.spec.placement, it))
         };
@@ -215,14 +232,16 @@ impl Policies {
     fn read_clusters(&self, cache: &Cache) {
         let all = cache.shared_all(CLUSTER).into_iter().map(Arc::unwrap_or_clone);
         let mut clusters = locks::write(&self.clusters);
-        *clusters = Arc::new(all.map(cluster).collect());
+        clusters.all = Arc::new(all.map(cluster).collect());
+        clusters.update_managed();
     }
 
     /// Reads one Cluster, so that a change costs no more in a large fleet than in a small one. The
     /// list stays sorted by name.
     fn read_cluster(&self, cache: &Cache, key: &ObjectKey) -> bool {
         let mut now = cache.shared(key).map(Arc::unwrap_or_clone).map(cluster);
-        let mut clusters = locks::write(&self.clusters);
+        let mut lists = locks::write(&self.clusters);
+        let clusters = &mut lists.all;
         let place = clusters.binary_search_by(|it| it.name.cmp(&key.name));
         if place.ok().map(|at| &clusters[at]) == now.as_ref() {
             return false;
@@ -233,22 +252,31 @@ impl Policies {
         {
             now.apis.clone_from(&first.apis);
         }
-        let clusters = Arc::make_mut(&mut clusters);
+        let clusters = Arc::make_mut(clusters);
         match (place, now) {
             (Ok(at), Some(now)) => clusters[at] = now,
             (Err(at), Some(now)) => clusters.insert(at, now),
             (Ok(at), None) => drop(clusters.remove(at)),
             (Err(_), None) => {}
         }
+        lists.update_managed();
         true
     }
 
+    /// The clusters that the hub manages. No rule of the fleet has to remember the read-only ones.
     pub fn clusters(&self) -> Arc<Vec<Cluster>> {
-        locks::read(&self.clusters).clone()
+        let lists = locks::read(&self.clusters);
+        lists.managed.as_ref().unwrap_or(&lists.all).clone()
     }
 
+    /// The read-only clusters too, for code that shows them or explains their absence.
+    pub fn all_clusters(&self) -> Arc<Vec<Cluster>> {
+        locks::read(&self.clusters).all.clone()
+    }
+
+    /// Also finds a read-only cluster.
     pub fn cluster(&self, name: &str) -> Option<Cluster> {
-        let all = locks::read(&self.clusters);
+        let all = self.all_clusters();
         all.binary_search_by_key(&name, |it| &it.name).ok().map(|at| all[at].clone())
     }
 

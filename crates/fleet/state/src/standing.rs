@@ -1,6 +1,10 @@
 //! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
 
-use kogge_api::{condition::FROZEN, find_condition, fleet::paused_namespaces};
+use kogge_api::{
+    condition::FROZEN,
+    find_condition,
+    fleet::{paused_namespaces, read_only},
+};
 use kogge_sync::gate::{self, Request, Standing, Wait};
 
 use crate::{
@@ -19,6 +23,7 @@ impl Context {
         Standing {
             closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
             cluster: cluster.to_owned(),
+            read_only: stored.as_deref().and_then(read_only),
             is_recovering: self.recovery.is_active(),
             unaccepted: adopt::pending(self, cluster).or(as_whole),
             ahead: mark.map(|it| it.holds_for_gate(cluster)).unwrap_or_default(),

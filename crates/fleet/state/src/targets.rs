@@ -25,7 +25,7 @@ pub fn cluster(mut stored: fleet::Cluster) -> Cluster {
         ready: ready.is_some_and(|it| it.status == ConditionStatus::True),
         deleting: stored.metadata.deletion_timestamp.is_some()
             || stored.spec.taints.iter().any(|it| it.key == LEAVING),
-        trust: Trust::of(&stored.metadata.annotations),
+        trust: Trust::of(&stored),
         forbidden_by: None,
         zones: stored.spec.all_zones(),
         taints: stored.spec.taints.iter().map(taint).collect(),

@@ -16,10 +16,12 @@ pub fn summary(conditions: &[Condition]) -> (State, String) {
     (state, notes.fold(text.to_owned(), |all, it| all + &it))
 }
 
-/// The conditions about a cordon, a drain or a freeze. A user wants them, so they are no problems.
+/// The conditions about a cordon, a drain, a freeze or read-only access. A user wants them, so they are no problems.
 pub fn restrictions(conditions: &[Condition]) -> impl Iterator<Item = &Condition> {
-    let kinds = [condition::MAINTENANCE, condition::FROZEN];
-    conditions.iter().filter(move |it| it.is_true() && kinds.contains(&it.kind.as_str()))
+    let kinds = [condition::MAINTENANCE, condition::FROZEN, condition::READ_ONLY];
+    conditions
+        .iter()
+        .filter(move |it| it.is_true() && kinds.contains(&it.kind.as_str()) && !is_problem(it))
 }
 
 /// Whether a condition reports a problem. Most do while they are true.
@@ -28,6 +30,7 @@ pub fn is_problem(condition: &Condition) -> bool {
         condition::READY | condition::SERVICES_SHARED => !condition.is_true(),
         // The route through another member is shown separately, and `Ready` reports silence.
         condition::CONNECTED | condition::MAINTENANCE | condition::FROZEN => false,
+        condition::READ_ONLY => condition.reason == reason::RIGHTS_MISSING,
         _ => condition.is_true() || is_sign_of_life(condition),
     }
 }

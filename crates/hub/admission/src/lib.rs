@@ -31,6 +31,7 @@ mod pod;
 mod pod_security;
 pub mod policy;
 mod quota;
+mod read_only;
 mod release;
 mod rollout;
 mod scaling;
@@ -246,6 +247,7 @@ impl HubAdmission {
             switch::review(request, &hub)?;
             instance::record_author(request, &hub);
             cluster::refuse_return(request, &hub)?;
+            read_only::review(request, &hub)?;
             template::await_stored_deletion(request, &hub)?;
         }
         if let Some(server) = server.filter(|_| is_propagation(&id)) {

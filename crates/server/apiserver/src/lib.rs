@@ -71,6 +71,7 @@ pub use self::{
     local::LocalService,
     mirror::{Mirror, MirrorReader},
     object::content,
+    options::Options,
     registry::{Column, KindRow, OnDefinition, Registry, Resource, ScalePaths, Scope, VersionRow},
     request::RequestInfo,
     scale::selector_text,

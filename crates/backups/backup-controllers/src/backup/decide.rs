@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_api::velero::{BACKUP, PREFIX_PER_CLUSTER};
+use kogge_api::{
+    fleet,
+    velero::{BACKUP, PREFIX_PER_CLUSTER},
+};
 use kogge_backup::{Backup, Location, names};
 use kogge_model::{duration, well_known};
 use serde_json::{Value, json};
@@ -19,7 +22,7 @@ pub(super) struct Observed {
     /// The Backup's owner references, which its parts share.
     pub owners: Value,
     pub locations: Vec<Location>,
-    pub clusters: Vec<kogge_api::fleet::Cluster>,
+    pub clusters: Vec<fleet::Cluster>,
     /// The Backups with a name that one of its parts could have.
     pub parts: Vec<Backup>,
     pub hub_id: String,
@@ -40,6 +43,8 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     {
         faults.push(format!("the fleet has no cluster {cluster:?}"));
     }
+    let saved = seen.clusters.iter().find(|it| source.cluster() == Some(&it.metadata.name));
+    faults.extend(saved.and_then(fleet::read_only).map(|it| it.text));
     let parts = parts(seen, location);
     faults.extend(parts.iter().filter_map(|it| collision(seen, it)));
     if !faults.is_empty() {
@@ -112,7 +117,7 @@ fn parts(seen: &Observed, location: &str) -> Vec<Backup> {
     let selected = seen
         .clusters
         .iter()
-        .filter(|it| backup.selects_cluster(it))
+        .filter(|it| backup.selects_cluster(it) && !it.spec.is_read_only())
         .map(|it| it.metadata.name.as_str());
     let clusters: BTreeSet<&str> = selected.chain(listed.filter(is_name)).collect();
     clusters.into_iter().map(|it| backup.for_cluster(it)).collect()

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_api::velero::RESTORE;
+use kogge_api::{
+    fleet::{Cluster, read_only},
+    velero::RESTORE,
+};
 use kogge_backup::{Backup, BackupPhase, Restore, Source, names};
 use kogge_model::{command, well_known};
 use serde_json::{Value, json};
@@ -29,7 +32,7 @@ pub(super) struct Observed {
     pub backups: Vec<Backup>,
     /// Whether a location has not had its first check and listing yet.
     pub awaits_listing: bool,
-    pub clusters: Vec<String>,
+    pub clusters: Vec<Cluster>,
     pub now: Timestamp,
 }
 
@@ -70,7 +73,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         ));
     }
     let target = restore.target(backup);
-    if let Some(fault) = missing_cluster(&target, &seen.clusters) {
+    if let Some(fault) = unusable_cluster(&target, &seen.clusters) {
         return refuse(fault);
     }
     let annotations = match &target {
@@ -118,17 +121,20 @@ fn names_target(restore: &Restore) -> bool {
 }
 
 /// The target of a Restore that has begun. Without its annotation, it must not become the hub.
-pub(super) fn recorded_target(restore: &Restore, clusters: &[String]) -> Result<Source, String> {
+pub(super) fn recorded_target(restore: &Restore, clusters: &[Cluster]) -> Result<Source, String> {
     if !names_target(restore) {
         return Err("the annotation with the target was removed".to_owned());
     }
     let target = restore.source();
-    missing_cluster(&target, clusters).map_or(Ok(target), Err)
+    unusable_cluster(&target, clusters).map_or(Ok(target), Err)
 }
 
-fn missing_cluster(target: &Source, clusters: &[String]) -> Option<String> {
-    let missing = target.cluster().filter(|name| !clusters.iter().any(|it| it == name));
-    missing.map(|it| format!("the fleet has no cluster {it:?}"))
+fn unusable_cluster(target: &Source, clusters: &[Cluster]) -> Option<String> {
+    let name = target.cluster()?;
+    match clusters.iter().find(|it| it.metadata.name == name) {
+        Some(cluster) => read_only(cluster).map(|it| it.text),
+        None => Some(format!("the fleet has no cluster {name:?}")),
+    }
 }
 
 /// A transient failure leaves the Restore in progress, with its checkpoint.

@@ -81,7 +81,7 @@ impl RestoreController {
         Observed {
             backups: objects::backups(cache, prefix),
             awaits_listing: objects::locations(cache).iter().any(|it| it.status.phase.is_none()),
-            clusters: self.0.clusters.names(),
+            clusters: self.0.clusters.all(),
             now: self.0.now(),
             restore,
         }
@@ -96,7 +96,7 @@ impl RestoreController {
     async fn proceed(&self, this: &Target, restore: Restore, object: &Value) -> Plan {
         // A wait is shown again after a checkpoint has removed its message.
         let failed = |failure| after_failure(this, &self.message(this), failure, self.0.now());
-        let target = match recorded_target(&restore, &self.0.clusters.names()) {
+        let target = match recorded_target(&restore, &self.0.clusters.all()) {
             Ok(target) => target,
             Err(fault) => return failed(Failure::lasting(fault)),
         };

@@ -27,7 +27,7 @@ fn seen(spec: &Value, annotations: &Value) -> Observed {
             backup("velero", "Completed", &json!({names::FOREIGN: "true"})),
         ],
         awaits_listing: false,
-        clusters: vec!["eu".into(), "us".into()],
+        clusters: ["eu", "us"].map(kogge_api::fleet::Cluster::named).into(),
         now: at("03:00:00"),
     }
 }

@@ -28,6 +28,11 @@ pub struct ClusterSpec {
     /// Push: the hub dials the cluster. Pull: the cluster's agent dials the hub.
     #[schema(default("Push"))]
     pub sync_mode: SyncMode,
+    /// ReadOnly: kogge reads the cluster and changes nothing there. By default it is Managed.
+    ///
+    /// Only an explicit Managed ends ReadOnly, so that no manifest does it by leaving the field out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access: Option<ClusterAccess>,
     /// URL of the cluster's API.
     #[serde(rename = "apiEndpoint", skip_serializing_if = "String::is_empty")]
     pub api_endpoint: String,
@@ -74,6 +79,10 @@ pub struct ClusterSpec {
 }
 
 impl ClusterSpec {
+    pub fn is_read_only(&self) -> bool {
+        self.access == Some(ClusterAccess::ReadOnly)
+    }
+
     /// Returns `zones` or, for older objects, the deprecated `zone`.
     pub fn all_zones(&self) -> Vec<String> {
         let one = Some(self.zone.clone()).filter(|it| !it.is_empty());
@@ -88,6 +97,12 @@ pub enum SyncMode {
     Push,
     /// The cluster's agent dials the hub.
     Pull,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+pub enum ClusterAccess {
+    Managed,
+    ReadOnly,
 }
 
 /// A taint. It keeps workloads away that do not tolerate it.
@@ -252,7 +267,7 @@ pub struct ResourceSummary {
 /// The type of a condition that holds the cluster, or `Dead` for the three reasons of a death.
 const NOTE: &str = concat!(
     r#".status.conditions[?(@.reason=="WaitsForState" || @.reason=="DeclaredByObservers""#,
-    r#" || @.reason=="UnreachableTooLong" || @.reason=="DeclaredByAdministrator")].type"#
+    r#" || @.type=="ReadOnly" || @.reason=="UnreachableTooLong" || @.reason=="DeclaredByAdministrator")].type"#
 );
 
 pub(super) fn row() -> Row {

@@ -4,20 +4,22 @@ mod agent;
 mod changes;
 mod cluster;
 mod federation;
+mod read_only;
 mod selection;
 
 pub use agent::{AgentSummary, ApiServerAddress};
 pub use changes::{AgentTimes, ChangeState, ChangeTimes, Freeze, Window, paused_namespaces};
 pub use cluster::{
-    ApiEnablement, ApiResource, Cluster, ClusterAffinity, ClusterSpec, ClusterStatus, DeleteOn,
-    FieldSelector, NodeSummary, ObjectNotice, ResourceModel, ResourceModelRange, ResourceSummary,
-    SyncMode, Taint,
+    ApiEnablement, ApiResource, Cluster, ClusterAccess, ClusterAffinity, ClusterSpec,
+    ClusterStatus, DeleteOn, FieldSelector, NodeSummary, ObjectNotice, ResourceModel,
+    ResourceModelRange, ResourceSummary, SyncMode, Taint,
 };
 pub use federation::{Federation, FederationMember, FederationStatus, MemberState, MemberStatus};
 pub use selection::{has_property, property, select_clusters};
 
 pub(crate) use changes::changes_schema;
 pub(crate) use cluster::{affinity_schema, toleration_schema};
+pub use read_only::{read_only, read_only_condition};
 
 use crate::Row;
 
@@ -27,3 +29,5 @@ pub(crate) fn rows() -> Vec<Row> {
 
 /// The annotation of a cluster's Secret with the server for which its token is meant.
 pub const TOKEN_ENDPOINT: &str = "kogge.dev/endpoint";
+/// The entry of a cluster's Secret whose value `ReadOnly` says that its token may not write.
+pub const TOKEN_ACCESS: &str = "access";

@@ -99,6 +99,9 @@ impl NodeScaler {
 
     /// Scales while an autoscaler covers the cluster. Never returns.
     pub async fn run(mut self) {
+        if self.client.is_read_only() {
+            return self.follow_hub().await;
+        }
         let events = pod_events::write(self.client.clone(), self.now, self.pod_events.subscribe());
         tokio::join!(events, self.follow_hub());
     }
@@ -185,10 +188,15 @@ impl NodeScaler {
         let Some(observed) = self.observe(autoscalers).await else {
             return Next::Round(BUSY_INTERVAL);
         };
+        let is_read_only = self.client.is_read_only();
         let start = Instant::now();
         // A large cluster takes a while, which must not delay the agent's other work.
         let planned = tokio::task::spawn_blocking(move || {
-            let plan = decide(&observed);
+            let mut plan = decide(&observed);
+            if is_read_only {
+                // The marks of an earlier autoscaler stay.
+                plan.effects.clear();
+            }
             (
                 Wanted::of(&observed, &plan),
                 Outlook::of(&observed, &plan),
@@ -223,6 +231,7 @@ impl NodeScaler {
                 (Err(error), _) => {
                     self.report(name, None, report::invalid_spec(&self.cluster, error));
                 }
+                (Ok(spec), _) if self.client.is_read_only() && !spec.only_reports => {}
                 (Ok(spec), Some(why)) if !spec.only_reports => {
                     let summary = report::groups_forbidden(&self.cluster, &nodes, why);
                     self.report(name, spec.max_available, summary);

@@ -1,4 +1,6 @@
 //! The ConfigMap with the autoscaler's timers, so that they survive a restart and a new leader.
+//!
+//! On a read-only cluster the timers are only in memory.
 
 use std::time::Duration;
 
@@ -28,6 +30,9 @@ pub(super) struct Stored {
 impl Stored {
     /// Returns the memory, or `None` if the first read has to be repeated.
     pub async fn load(&mut self, client: &Client, cluster: &str) -> Option<Memory> {
+        if client.is_read_only() {
+            self.memory.get_or_insert_default();
+        }
         if self.memory.is_none() {
             let found =
                 client.get(&Resource::config_maps(), SYSTEM_NAMESPACE, AUTOSCALER_STATE).await;
@@ -46,7 +51,7 @@ impl Stored {
     /// Keeps the memory, and writes it if it has changed. A failure does not stop the scaling.
     pub async fn save(&mut self, client: &Client, cluster: &str, memory: Memory) {
         let is_new = self.memory.as_ref() != Some(&memory);
-        if is_new || self.is_behind {
+        if (is_new || self.is_behind) && !client.is_read_only() {
             let object = json!({"apiVersion": "v1", "kind": "ConfigMap",
                 "metadata": {"name": AUTOSCALER_STATE, "namespace": SYSTEM_NAMESPACE},
                 "data": {"state": json!(memory).to_string()}});
@@ -85,6 +90,9 @@ impl Stored {
 
     /// Deletes the ConfigMap. If that fails, it holds no timer any more.
     pub async fn delete(&self, client: &Client) {
+        if client.is_read_only() {
+            return;
+        }
         let maps = Resource::config_maps();
         let options = DeleteOptions::default();
         let _ = client.delete(&maps, SYSTEM_NAMESPACE, AUTOSCALER_STATE, &options).await;

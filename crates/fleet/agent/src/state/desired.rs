@@ -47,7 +47,7 @@ impl State {
                 self.update_held();
             }
             // Other tasks of the agent get these.
-            Desired::Watch { .. } | Desired::Sharing(_) => {}
+            Desired::Watch { .. } | Desired::Sharing(_) | Desired::ReadOnly { .. } => {}
             Desired::DeletionsApproved => {
                 self.guard.approve();
                 self.enqueue_all();

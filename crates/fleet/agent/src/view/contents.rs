@@ -36,6 +36,8 @@ pub(super) struct Contents {
     pub nodes_listed: bool,
     pub are_nodes_outdated: bool,
     pods_listed: bool,
+    forbids_nodes: bool,
+    forbids_pods: bool,
     /// `namespace/name`
     pub exports: BTreeSet<String>,
     /// `None` until the hub has sent the autoscalers, and these have made a plan.
@@ -50,6 +52,7 @@ impl Contents {
 
     pub fn update_nodes(&mut self, event: WatchEvent) -> bool {
         self.are_nodes_outdated = matches!(event, WatchEvent::Broken(_));
+        self.forbids_nodes = is_refusal(&event);
         match event {
             WatchEvent::Reset { items, .. } => {
                 self.nodes = items.iter().map(node).map(|it| (it.name.clone(), it)).collect();
@@ -67,6 +70,7 @@ impl Contents {
     }
 
     pub fn update_pods(&mut self, event: WatchEvent) -> bool {
+        self.forbids_pods = is_refusal(&event);
         self.tally.update(&event);
         let has_new_signs = self.faults.update_pods(&event);
         let has_changed = match event {
@@ -138,6 +142,8 @@ impl Contents {
     pub fn summarise(&self, state: &mut ClusterState, now: Timestamp) {
         let services = self.exports.iter().take(MAX_EXPORTS).cloned().collect();
         state.exported = ExportedServices { total: self.exports.len(), services };
+        state.cuts.forbids_nodes = self.forbids_nodes;
+        state.cuts.forbids_pods = self.forbids_pods;
         if !self.is_listed() {
             return;
         }
@@ -167,6 +173,10 @@ impl Contents {
         state.workloads = Some(situation.workloads(|it| is_current && self.faults.is_owned(it)));
         state.other_autoscalers = self.others.names().into_iter().map(str::to_owned).collect();
     }
+}
+
+fn is_refusal(event: &WatchEvent) -> bool {
+    matches!(event, WatchEvent::Broken(error) if error.is_forbidden())
 }
 
 /// Whether the export is valid, as far as the multi-cluster services controller has reported.

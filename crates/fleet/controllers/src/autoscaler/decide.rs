@@ -20,6 +20,7 @@ use super::shares::{self, HAS_HEADROOM, Load, WITHIN_BUDGET};
 const ACTIVE: &str = "Active";
 const NO_CLUSTERS: &str = "NoClusters";
 const WAITING: &str = "Waiting";
+const MOST_NAMED: usize = 5;
 
 pub(super) struct Observed {
     pub now: Timestamp,
@@ -44,21 +45,32 @@ const UNREADY: [&str; 7] = [
 
 /// The clusters that an autoscaler covers. Without an affinity it covers all.
 #[derive(Clone, Debug, Default)]
-pub struct Coverage(Option<ClusterAffinity>);
+pub struct Coverage {
+    affinity: Option<ClusterAffinity>,
+    /// Only the mode Report works on a read-only cluster.
+    only_reports: bool,
+}
 
 impl Coverage {
     /// Reads the affinity. An invalid one covers no cluster, and the error names the field and the
     /// cause.
     pub fn of(spec: &ClusterAutoscalerSpec) -> Result<Self, String> {
-        let Some(affinity) = &spec.cluster_affinity else { return Ok(Self(None)) };
+        let only_reports = spec.mode == Some(Mode::Report);
+        let Some(affinity) = &spec.cluster_affinity else {
+            return Ok(Self { affinity: None, only_reports });
+        };
         match serde_path_to_error::deserialize(json!(affinity)) {
-            Ok(affinity) => Ok(Self(Some(affinity))),
+            Ok(affinity) => Ok(Self { affinity: Some(affinity), only_reports }),
             Err(error) => Err(format!("spec.clusterAffinity.{}: {}", error.path(), error.inner())),
         }
     }
 
     pub fn has(&self, cluster: &Cluster) -> bool {
-        self.0.as_ref().is_none_or(|it| kogge_placement::filter::matches(it, cluster))
+        self.selects(cluster) && (self.only_reports || cluster.trust.may_write())
+    }
+
+    fn selects(&self, cluster: &Cluster) -> bool {
+        self.affinity.as_ref().is_none_or(|it| kogge_placement::filter::matches(it, cluster))
     }
 }
 
@@ -83,10 +95,17 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
     let mut conditions = autoscaler.status.conditions.clone();
     let ready = match &coverage {
         Err(message) => Condition::new(condition::READY, false, reason::INVALID_SPEC, message),
-        Ok(_) => broken(&counts).unwrap_or_else(|| ready(&autoscaler.spec, &covered, &silent)),
+        Ok(coverage) => broken(&counts).unwrap_or_else(|| {
+            let left_out =
+                seen.clusters.iter().filter(|it| coverage.selects(it) && !coverage.has(it));
+            let left_out: Vec<&str> = left_out.map(|it| it.name.as_str()).collect();
+            with_read_only(ready(&autoscaler.spec, &covered, &silent), &left_out)
+        }),
     };
     set_condition(&mut conditions, ready, seen.now);
-    let shares = divide(seen, &covered, &counts, &mut conditions);
+    let managed: Vec<&Cluster> =
+        covered.iter().copied().filter(|it| it.trust.may_write()).collect();
+    let shares = divide(seen, &managed, &counts, &mut conditions);
     let sum =
         |of: fn(&ClusterNodeCounts) -> u32| counts.iter().map(of).fold(0, u32::saturating_add);
     ClusterAutoscalerStatus {
@@ -147,6 +166,17 @@ fn broken(counts: &[ClusterNodeCounts]) -> Option<Condition> {
         (!messages.is_empty())
             .then(|| Condition::new(condition::READY, false, reason, messages.join("; ")))
     })
+}
+
+/// Names the selected clusters that the autoscaler leaves out.
+fn with_read_only(mut ready: Condition, clusters: &[&str]) -> Condition {
+    if !clusters.is_empty() {
+        let names = kogge_model::text::list(clusters, MOST_NAMED);
+        let note = format!("only mode: Report works on read-only clusters ({names})");
+        let covers_none = ready.reason == NO_CLUSTERS;
+        ready.message = if covers_none { note } else { format!("{}; {note}", ready.message) };
+    }
+    ready
 }
 
 fn ready(spec: &ClusterAutoscalerSpec, covered: &[&Cluster], silent: &[&str]) -> Condition {

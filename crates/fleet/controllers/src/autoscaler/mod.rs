@@ -102,7 +102,7 @@ impl AutoscalerController {
     fn distribute(&self, autoscalers: &[ClusterAutoscaler]) {
         let all = autoscalers.iter().filter_map(|it| Some((Coverage::of(&it.spec).ok()?, it)));
         let all: Vec<_> = all.collect();
-        for cluster in self.policies.clusters().iter() {
+        for cluster in self.policies.all_clusters().iter() {
             let covering = all.iter().filter(|(coverage, _)| coverage.has(cluster));
             let message = |(_, autoscaler): &(_, &ClusterAutoscaler)| {
                 let shares = &autoscaler.status.shares;
@@ -158,7 +158,7 @@ impl Controller for AutoscalerController {
         let seen = Observed {
             now,
             loads: self.loads(&autoscaler, now),
-            clusters: self.policies.clusters(),
+            clusters: self.policies.all_clusters(),
             reports: self.reports.autoscaler(&key.name),
             autoscaler,
         };

@@ -115,7 +115,8 @@ impl<'a> Reading<'a> {
     ) -> Observed {
         let cache = &self.hub.cache;
         let now = (self.hub.now)();
-        let clusters = cache.shared_all::<Cluster>(CLUSTER);
+        let mut clusters = cache.shared_all::<Cluster>(CLUSTER);
+        clusters.retain(|it| !it.spec.is_read_only());
         let accepted: BTreeMap<&str, _> =
             fleet.iter().filter_map(|it| Some((it.name.as_str(), it.accepted()?))).collect();
         let site = |cluster: &Arc<Cluster>| Site {

@@ -116,6 +116,8 @@ impl FailoverController {
             .object
             .as_ref()
             .and_then(Object::shared)
+            // A read-only cluster has nothing to move, and must not make a loss look smaller or larger.
+            .filter(|it: &Arc<fleet::Cluster>| !it.spec.is_read_only())
             .map(Arc::unwrap_or_clone)
             .map(without_usage);
         let mut memory = locks::lock(&self.memory);

@@ -136,8 +136,8 @@ impl LearntController {
     fn offered(&self, cluster: &Cluster, prefix: &str) -> Vec<String> {
         let is_asked = cluster.metadata.annotations.get(LEARN_KINDS).is_none_or(|it| it != "false");
         // In a recovery all clusters may be adopted ones, and the objects of their kinds must come back.
-        let counts =
-            Trust::of(&cluster.metadata.annotations).is_accepted() || self.hub.recovery.is_active();
+        let trust = Trust::of(cluster);
+        let counts = trust.is_accepted() || self.hub.recovery.is_active() && trust.may_write();
         let apis = cluster
             .status
             .api_enablements

@@ -329,7 +329,7 @@ impl Controller for PlacementController {
             _ => (Some(self.peer_turn.lock().await), self.observe(key)),
         };
         let (seen, mut plan, _reservation) = self.decide_and_claim(key, seen);
-        explain::shorten(&mut plan, &seen, self.policies.clusters().len());
+        explain::shorten(&mut plan, &seen, self.policies.all_clusters().len());
         let is_staged = || seen.binding.is_some() && self.hub.rollouts.of(key, None).is_some();
         if seen.template.is_none() && (self.holds_deletion(seen.binding.as_ref()) || is_staged()) {
             return Ok(Some(SUSPENSION_CHECK));

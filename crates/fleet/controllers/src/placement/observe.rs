@@ -7,7 +7,7 @@ use kogge_api::{
     work::{Component, ResourceBinding},
 };
 use kogge_model::{ObjectKey, Resources, object};
-use kogge_placement::{Cluster, changes, spill::Pods};
+use kogge_placement::{Cluster, changes, spill::Pods, trust::Exclusion};
 use kogge_state::{
     context::Shared, interpreters, policies::Policies, reports::Reports, templates::recorded_policy,
 };
@@ -67,7 +67,7 @@ fn read(
     };
     let quota = policies.quotas().capacity(&hub.cache, key);
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
-    let mut clusters = policies.clusters();
+    let mut clusters = policies.all_clusters();
     let fleet = clusters.len();
     if let Some(policy) = sole_policy.filter(|_| narrows && fleet > SMALL_FLEET)
         && let Some(used) = used_clusters(binding.as_ref())
@@ -75,9 +75,9 @@ fn read(
         clusters = policies.selections.narrow(clusters, policy, used);
     }
     let is_by_cluster_policy = policy.as_ref().is_some_and(|it| it.namespace.is_none());
-    if is_by_cluster_policy
-        && clusters.iter().any(|it| it.exclusion(Some(&key.namespace)).is_some())
-    {
+    let is_reserving =
+        |it: &Cluster| matches!(it.exclusion(Some(&key.namespace)), Some(Exclusion::Reserved(_)));
+    if is_by_cluster_policy && clusters.iter().any(is_reserving) {
         let open = |it: &Cluster| Cluster { trust: it.trust.without_reservations(), ..it.clone() };
         clusters = Arc::new(clusters.iter().map(open).collect());
     }

@@ -181,7 +181,7 @@ fn unless_outdated(
         Health::new(State::Pending, SUSPENDED)
     } else {
         let why = match &target.rollout_wait {
-            Some(Wait::NotAccepted(why)) => why,
+            Some(Wait::NotAccepted(why) | Wait::ReadOnly(why)) => why,
             _ => "an older version runs there",
         };
         Health::new(State::InProgress, why)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kogge_api::{
-    fleet::{Cluster, ClusterStatus},
+    fleet::{Cluster, ClusterAccess, ClusterStatus},
     kind::CLUSTER,
 };
 use kogge_client::{Client, DeleteOptions, Error};
@@ -61,6 +61,9 @@ impl ClusterController {
                 }
                 Effect::DeleteAdopted(uid) => self.delete_adopted(key, uid).await?,
                 Effect::SetId(id) => self.set_id(key, &id).await?,
+                Effect::SetReadOnly => {
+                    self.patch(key, &json!({"spec": {"access": ClusterAccess::ReadOnly}})).await?;
+                }
                 Effect::RemoveSecret(secret) => self.remove_secret(&secret).await?,
                 Effect::RecordEvent { warning, reason, message } => {
                     let object = self.hub.cache.value(key);

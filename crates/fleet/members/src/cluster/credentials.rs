@@ -6,9 +6,13 @@
 
 use std::fmt;
 
-use kogge_api::{LocalReference, Message, fleet::Cluster, reason};
+use kogge_api::{
+    LocalReference, Message,
+    fleet::{Cluster, TOKEN_ACCESS},
+    reason,
+};
 use kogge_client::{
-    Client, ConnectError, Credentials, Dial, Proxy,
+    Client, ConnectError, Credentials, Dial, NamedWrite, Proxy,
     kubeconfig::{CLUSTERS, CONTEXTS, USERS, file_or_data, single},
 };
 use kogge_model::{
@@ -18,6 +22,7 @@ use kogge_model::{
     yaml::{Reading, documents},
 };
 use kogge_protocol::endpoint::{Record, comparable_url};
+use kogge_state::context::Context;
 use serde_json::Value;
 
 use super::endpoint;
@@ -34,6 +39,7 @@ pub enum Access {
     Kubeconfig {
         server: String,
         text: String,
+        is_read_only: bool,
     },
 }
 
@@ -92,11 +98,22 @@ impl Access {
     pub async fn connect(&self, dial: Option<Dial>) -> Result<Client, ConnectError> {
         match self {
             Self::Token(it) => kogge_client::from_token(it, dial).await,
-            Self::Kubeconfig { text, .. } => {
-                kogge_client::from_kubeconfig_with_dial(text, dial).await
+            Self::Kubeconfig { text, is_read_only, .. } => {
+                let client = kogge_client::from_kubeconfig_with_dial(text, dial).await?;
+                Ok(if *is_read_only { client.read_only() } else { client })
             }
         }
     }
+}
+
+/// Connects to a cluster with a read-only client that may also ask for its own rights.
+pub async fn reviewing_client(hub: &Context, cluster: &Cluster) -> Result<Client, String> {
+    let mut access = access(cluster, |it| hub.cache.value(it)).map_err(|it| it.message.text)?;
+    let (Access::Token(Credentials { is_read_only, .. }) | Access::Kubeconfig { is_read_only, .. }) =
+        &mut access;
+    *is_read_only = false;
+    let client = access.connect(hub.connectors.dial(&cluster.metadata.name)).await;
+    Ok(client.map_err(|it| it.to_string())?.read_only_except(vec![NamedWrite::Reviews]))
 }
 
 /// The reason why a cluster has no usable credentials, and the command that helps.
@@ -107,8 +124,9 @@ pub struct Missing {
 }
 
 /// The command that gives a cluster credentials.
-pub(super) fn join_command(cluster: &str) -> String {
-    command!("kogge join {} --cluster-kubeconfig FILE", cluster).to_string()
+pub(super) fn join_command(cluster: &Cluster) -> String {
+    let join = command!("kogge join {} --cluster-kubeconfig FILE", cluster.metadata.name);
+    format!("{join}{}", if cluster.spec.is_read_only() { " --read-only" } else { "" })
 }
 
 /// Connects to a cluster with the credentials that the hub stores, from a process other than the
@@ -134,7 +152,7 @@ pub fn access(
     cluster: &Cluster,
     find: impl FnOnce(&ObjectKey) -> Option<Value>,
 ) -> Result<Access, Missing> {
-    let command = join_command(&cluster.metadata.name);
+    let command = join_command(cluster);
     let missing = |reason: &'static str, what: String| Missing {
         reason,
         message: Message::from(what).advice(&format!("run: {command}")).with_command(&command),
@@ -149,6 +167,7 @@ pub fn access(
     };
     endpoint::check(cluster, &key, &secret)?;
     let line = |key| Some(String::from_utf8_lossy(&secret_data(&secret, key)?).trim().to_owned());
+    let is_read_only = cluster.spec.is_read_only() || is_marked_read_only(&secret);
     if let Some(token) = line("token") {
         return Ok(Access::Token(Credentials {
             server: cluster.spec.api_endpoint.clone(),
@@ -157,6 +176,7 @@ pub fn access(
             insecure_skip_tls_verification: cluster.spec.insecure_skip_tls_verification,
             tls_server_name: line("tlsServerName"),
             proxy_url: line("proxyURL"),
+            is_read_only,
         }));
     }
     let Some(kubeconfig) = secret_data(&secret, "kubeconfig") else {
@@ -164,8 +184,13 @@ pub fn access(
         return Err(missing(reason::NO_CREDENTIALS, what));
     };
     let text = String::from_utf8_lossy(&kubeconfig);
-    from_kubeconfig(&text, &cluster.spec.api_endpoint)
+    from_kubeconfig(&text, &cluster.spec.api_endpoint, is_read_only)
         .map_err(|why| missing(reason::BAD_CREDENTIALS, format!("kubeconfig in {place}: {why}")))
+}
+
+/// Whether the credentials in a cluster's Secret have no right to write.
+pub(super) fn is_marked_read_only(secret: &Value) -> bool {
+    secret_data(secret, TOKEN_ACCESS).is_some_and(|it| it.trim_ascii() == b"ReadOnly")
 }
 
 /// A Secret that has no record yet of the server that its credentials are for.
@@ -189,7 +214,7 @@ impl Unrecorded {
 }
 
 /// Selects the context whose server is `endpoint`, or the current one if there is no endpoint.
-fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
+fn from_kubeconfig(text: &str, endpoint: &str, is_read_only: bool) -> Result<Access, String> {
     let documents = documents(text, Reading::Kubeconfig).map_err(|it| it.to_string())?;
     let config = documents.into_iter().next().map(|it| it.value).unwrap_or_default();
     let cluster_of = |context: &Value| CLUSTERS.find(&config, context["cluster"].as_str()?);
@@ -220,7 +245,7 @@ fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
         return Err(format!("{field} is not allowed; give certificate-authority-data"));
     }
     let text = single("it", cluster, user).to_string();
-    Ok(Access::Kubeconfig { server: server_of(cluster), text })
+    Ok(Access::Kubeconfig { server: server_of(cluster), text, is_read_only })
 }
 
 /// The key of a referenced Secret. The default namespace is the hub's own.
@@ -250,7 +275,7 @@ contexts:
 
     #[track_caller]
     fn check(endpoint: &str, want: Result<&str, &str>) {
-        let got = from_kubeconfig(TWO, endpoint);
+        let got = from_kubeconfig(TWO, endpoint, false);
         let found = got.as_ref().map(Access::server).map_err(String::as_str);
         assert_eq!(found, want);
     }
@@ -273,7 +298,11 @@ contexts:
             ..Credentials::default()
         };
         assert!(!format!("{credentials:?}").contains("s3cret"));
-        let kubeconfig = Access::Kubeconfig { server: "https://a".into(), text: "s3cret".into() };
+        let kubeconfig = Access::Kubeconfig {
+            server: "https://a".into(),
+            text: "s3cret".into(),
+            is_read_only: false,
+        };
         for access in [Access::Token(credentials), kubeconfig] {
             assert_eq!(format!("{access:?}"), r#"Access("https://a")"#);
         }
@@ -296,7 +325,7 @@ contexts:
                  users: [{{name: a, user: {{token: t}}}}], \
                  clusters: [{{name: a, cluster: {{server: 'https://a'{more}}}}}]}}"
             );
-            from_kubeconfig(&text, "").expect("a context")
+            from_kubeconfig(&text, "", false).expect("a context")
         };
         assert!(config("").is_proven());
         assert!(!config(", insecure-skip-tls-verify: true").is_proven());
@@ -313,7 +342,8 @@ contexts:
 
     #[test]
     fn only_the_selected_context_is_kept() {
-        let Ok(Access::Kubeconfig { text, .. }) = from_kubeconfig(TWO, "https://a.example.com")
+        let Ok(Access::Kubeconfig { text, .. }) =
+            from_kubeconfig(TWO, "https://a.example.com", false)
         else {
             panic!("context a can be used")
         };
@@ -322,7 +352,7 @@ contexts:
 
     #[test]
     fn invalid_kubeconfig_is_refused() {
-        assert_eq!(from_kubeconfig("a: b", ""), Err("it has no current context".into()));
-        assert!(from_kubeconfig("a: [1", "").is_err_and(|it| it.starts_with("line 1: ")));
+        assert_eq!(from_kubeconfig("a: b", "", false), Err("it has no current context".into()));
+        assert!(from_kubeconfig("a: [1", "", false).is_err_and(|it| it.starts_with("line 1: ")));
     }
 }

@@ -19,7 +19,7 @@ use kogge_owners::left::Left;
 
 use super::{
     credentials::{Access, Missing, Unrecorded, join_command, secret_key},
-    notices, recovery, route, silence,
+    notices, read_only, recovery, route, silence,
 };
 
 const LEFT_THE_FLEET: &str = "LeftTheFleet";
@@ -62,6 +62,11 @@ pub(super) struct Observed {
     pub was_removed: bool,
     /// A user applied the whole Cluster again.
     pub reapplied: bool,
+    /// Whether the cluster's side lets kogge write: the flag of its agent, or the mark of its Secret.
+    /// `None` while that is unknown.
+    pub has_rights: Option<bool>,
+    /// The cluster has works or instances. It is only looked up for a cluster without those rights.
+    pub has_objects: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -70,6 +75,7 @@ pub(super) enum Effect {
     ApproveDeletions,
     RemoveApproval,
     SetId(String),
+    SetReadOnly,
     RemoveSecret(ObjectKey),
     RecordEvent {
         warning: bool,
@@ -133,7 +139,10 @@ pub(super) fn decide(seen: &Observed) -> Plan {
             effects.push(Effect::SetId(uid.to_owned()));
         }
         let status = status(seen, cluster);
-        if status != cluster.status {
+        if let Some(record) = read_only::record(seen, cluster) {
+            // The write triggers the next run, which sets the status.
+            effects.push(record);
+        } else if status != cluster.status {
             effects.push(Effect::SetStatus(Box::new(status)));
         }
     }
@@ -236,6 +245,7 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
     } else if seen.state.is_some() {
         status.conditions.retain(|it| it.kind != condition::REPORT_INCOMPLETE);
     }
+    read_only::update(&mut status.conditions, seen, cluster);
     route::update(&mut status.conditions, seen, cluster);
     recovery::update(&mut status.conditions, seen, cluster);
     if let Some(of_agent) = &seen.notices {
@@ -307,7 +317,7 @@ fn ready(seen: &Observed, cluster: &Cluster) -> Condition {
             let message = match cluster.spec.sync_mode {
                 _ if reason != reason::CREDENTIALS_REFUSED => cause,
                 SyncMode::Push => {
-                    let join = join_command(&cluster.metadata.name);
+                    let join = join_command(cluster);
                     cause.advice(&format!("for new credentials, run: {join}")).with_command(join)
                 }
                 SyncMode::Pull => cause.advice("check the kubeconfig of its agent"),

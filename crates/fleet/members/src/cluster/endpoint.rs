@@ -46,7 +46,7 @@ pub fn missing_record(cluster: &Cluster, secret: &Value) -> Option<Record> {
 }
 
 fn not_allowed(cluster: &Cluster, key: &ObjectKey) -> Missing {
-    let join = join_command(&cluster.metadata.name);
+    let join = join_command(cluster);
     let cause = format!(
         "spec.secretRef names Secret {}/{}, but the hub sends only Secrets of namespace \
          {SYSTEM_NAMESPACE} to clusters",
@@ -65,7 +65,7 @@ fn endpoint_changed(cluster: &Cluster, key: &ObjectKey, recorded: &Record) -> Mi
     let namespace = &key.namespace;
     let secret = &key.name;
     let server = &recorded.server;
-    let join = join_command(&cluster.metadata.name);
+    let join = join_command(cluster);
     let send = command!("kubectl annotate secret {} -n {} {}-", secret, namespace, ENDPOINT);
     let cause = format!(
         "the hub does not send the token in Secret {namespace}/{secret}: it is for {server}, but {now}"

@@ -10,6 +10,7 @@ mod endpoint;
 mod link;
 mod notices;
 mod pause;
+mod read_only;
 mod recovery;
 mod renewal;
 mod route;
@@ -24,6 +25,7 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_agent::link::ClusterState;
 use kogge_api::{
     fleet::{Cluster, SyncMode},
     kind::CLUSTER,
@@ -48,7 +50,7 @@ use kogge_view::access::Connection;
 use serde_json::Value;
 use tokio::{sync::watch, task::JoinSet};
 
-pub use self::credentials::member_client;
+pub use self::credentials::{member_client, reviewing_client};
 pub use self::{
     credentials::{Access, access, secret_key},
     endpoint::missing_record,
@@ -133,8 +135,15 @@ impl ClusterController {
         let find = |it: &ObjectKey| self.hub.cache.value(it);
         let unrecorded = cluster.as_ref().and_then(|it| Unrecorded::of(it, find));
         let deleted = locks::lock(&self.deleted).get(&key.name).cloned();
+        let state = self.reports.cluster(&key.name);
+        let has_rights = cluster.as_ref().and_then(|it| self.has_rights(it, state.as_ref()));
+        let has_objects = has_rights == Some(false)
+            && cluster.as_ref().is_some_and(|it| !it.spec.is_read_only())
+            && !self.hub.objects_on(&key.name).is_empty();
         let running = locks::lock(&self.running);
         Observed {
+            has_rights,
+            has_objects,
             now: (self.hub.now)(),
             deleted: deleted.and_then(|it| serde_json::from_value(it).ok()),
             original: locks::lock(&self.duplicates).original_of(&key.name),
@@ -142,7 +151,7 @@ impl ClusterController {
             access,
             unrecorded,
             running: running.get(&key.name).map(|it| it.access.clone()),
-            state: self.reports.cluster(&key.name),
+            state,
             held: self.reports.held_deletions(&key.name),
             notices: self.reports.notices(&key.name),
             omissions: self.reports.omissions(&key.name),
@@ -154,6 +163,14 @@ impl ClusterController {
             was_removed: self.hub.departures.of(&key.name, (self.hub.now)()) == Departure::Left,
             reapplied,
         }
+    }
+
+    fn has_rights(&self, cluster: &Cluster, state: Option<&ClusterState>) -> Option<bool> {
+        if cluster.spec.sync_mode == SyncMode::Pull {
+            return Some(!state?.is_read_only);
+        }
+        let secret = self.hub.cache.value(&secret_key(cluster.spec.secret_ref.as_ref()?))?;
+        Some(!credentials::is_marked_read_only(&secret))
     }
 
     fn left_on(&self, cluster: &str) -> Vec<Left> {

@@ -15,7 +15,7 @@ use kogge_state::{
     context::Shared,
     reports::Reports,
 };
-use kogge_sync::gate::{self, Change, Standing};
+use kogge_sync::gate::{self, Change, Standing, Wait};
 use tokio::time::{Interval, MissedTickBehavior};
 
 use super::position::Positions;
@@ -51,7 +51,7 @@ pub fn lines(
     let Subscriber { name, id, known, holds_namespaces } = agent;
     let standing = of_agent(hub.standing_for_agent(name), holds_namespaces);
     let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
-        Ok(_) => {
+        Ok(_) | Err(Wait::ReadOnly(_)) => {
             let (first, changes) = hub.works.open(&standing);
             let first = futures::stream::iter(without_known(first, known));
             (first.chain(changes.map(HubMessage::Desired)).boxed(), None)

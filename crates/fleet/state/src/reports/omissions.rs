@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::{Condition, condition::REPORT_INCOMPLETE};
+use kogge_agent::link::bounds::Cuts;
+use kogge_api::{Condition, condition::REPORT_INCOMPLETE, reason::RIGHTS_MISSING};
 use kogge_model::{budget::ALL_SHARES, text::list};
 
 use super::Reports;
@@ -15,6 +16,9 @@ impl Reports {
     pub fn omissions(&self, cluster: &str) -> Option<Condition> {
         let inner = self.lock();
         let cuts = inner.clusters.get(cluster).map(|it| &it.cuts);
+        if let Some(forbidden) = cuts.and_then(forbidden) {
+            return Some(forbidden);
+        }
         let lists = [
             ("DNS names", inner.entrances.get(cluster).map(|it| &*it.cut)),
             ("exports and imports", inner.services.get(cluster).map(|it| &it.cut)),
@@ -34,6 +38,17 @@ impl Reports {
         );
         (!parts.is_empty()).then(|| Condition::new(REPORT_INCOMPLETE, true, OVER_BUDGET, message))
     }
+}
+
+fn forbidden(cuts: &Cuts) -> Option<Condition> {
+    let kinds = match (cuts.forbids_nodes, cuts.forbids_pods) {
+        (true, true) => "nodes and pods",
+        (true, false) => "nodes",
+        (false, true) => "pods",
+        (false, false) => return None,
+    };
+    let message = format!("kogge may not list the cluster's {kinds}, so its usage is unknown");
+    Some(Condition::new(REPORT_INCOMPLETE, true, RIGHTS_MISSING, message))
 }
 
 fn namespaces(cut: &BTreeSet<String>) -> String {

@@ -1,19 +1,22 @@
 //! The stream of one cluster's agent, and the messages in it that are no works.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::ready, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_agent::link::Desired;
 use kogge_api::fleet::AgentTimes;
 use kogge_model::ObjectKey;
 use kogge_sync::{
-    gate::{self, Change, Standing},
+    gate::{self, Change, Standing, Wait},
     live::Watchlist,
 };
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::{Works, cluster::Completeness};
+use super::{
+    Works,
+    cluster::{ClusterWorks, Completeness},
+};
 
 /// The time after which the agent of a cluster that gets nothing opens a new stream.
 const NEXT_QUESTION: Duration = Duration::from_secs(5);
@@ -32,7 +35,11 @@ impl Works {
         // For the agents, a recovery ends only when the hub has rendered all works again.
         let is_recovering = standing.is_recovering || inner.is_paused;
         let standing = Standing { is_recovering, ..standing.clone() };
-        let Ok(pass) = gate::decide(&standing, Change::Repair) else {
+        let answer = gate::decide(&standing, Change::Repair);
+        if let Err(Wait::ReadOnly(_)) = answer {
+            return self.open_read_only(inner.clusters.entry(standing.cluster).or_default());
+        }
+        let Ok(pass) = answer else {
             let silent = if inner.is_paused {
                 inner.paused_streams.open()
             } else {
@@ -55,6 +62,32 @@ impl Works {
             first.push(Desired::Complete);
         }
         (first, works.listeners.open())
+    }
+
+    /// A read-only cluster gets only its autoscalers.
+    fn open_read_only(
+        &self,
+        works: &mut ClusterWorks,
+    ) -> (Vec<Desired>, BoxStream<'static, Desired>) {
+        let hub = self.store_id.clone();
+        let message = move |autoscalers| Desired::ReadOnly { hub: hub.clone(), autoscalers };
+        // A hub that starts has none yet, and the agent would drop the savings that it has summed up.
+        let first = message(Some(works.autoscalers.clone()).filter(|it| !it.is_empty()));
+        let changes = works.listeners.open().filter_map(move |desired| {
+            ready(if let Desired::Autoscalers(all) = desired {
+                Some(message(Some(all)))
+            } else {
+                None
+            })
+        });
+        (vec![first], changes.boxed())
+    }
+
+    /// Makes the agent of a cluster open a new stream, since the gate has another answer for it.
+    pub fn end_streams(&self, cluster: &str) {
+        if let Some(works) = self.lock().clusters.get_mut(cluster) {
+            works.listeners.close();
+        }
     }
 
     /// Replaces the autoscalers that cover a cluster.

@@ -5,8 +5,8 @@
 //! Rollouts, placement and the node autoscaler ask before they give a cluster a revision, take an object
 //! from it, or evict a pod. A held work keeps the [`Wait`] that holds it.
 //!
-//! The first obstacle answers, in this order: recovery, acceptance, a restored writer, a restore of data,
-//! a tenant's limit, the cluster's times, its stage, and data.
+//! The first obstacle answers, in this order: a read-only cluster, recovery, acceptance, a restored writer, a
+//! restore of data, a tenant's limit, the cluster's times, its stage, and data.
 
 mod hold;
 #[cfg(test)]
@@ -28,6 +28,8 @@ pub use self::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     pub cluster: String,
+    /// The cluster is read-only. The message has the command that gives kogge the rights.
+    pub read_only: Option<Message>,
     pub is_recovering: bool,
     /// The hub has adopted the cluster, or the whole cluster is ahead of a restored hub. The message has
     /// the command that accepts it.
@@ -142,6 +144,9 @@ pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, 
     let request = request.into();
     let Request { change, namespaces, over_limit, outside, lost_policies, .. } = request;
     let cluster = &standing.cluster;
+    if let Some(message) = standing.read_only.clone() {
+        return Err(Wait::ReadOnly(message));
+    }
     if standing.is_recovering {
         return Err(Wait::Recovery);
     }

@@ -41,6 +41,9 @@ fn closed_cluster_takes_only_repairs_and_undos() {
 fn nothing_passes_before_an_acceptance_or_during_a_recovery() {
     let adopted = Standing { unaccepted: Some("accept it".into()), ..Standing::default() };
     check(&adopted, ["ClusterNotAccepted"; 5]);
+    let read_only =
+        Standing { read_only: Some("no".into()), is_recovering: true, ..adopted.clone() };
+    check(&read_only, ["ClusterReadOnly"; 5]);
     check(&Standing { is_recovering: true, ..adopted }, ["Progressing"; 5]);
 }
 

@@ -12,6 +12,8 @@ use super::Change;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wait {
+    /// A refusal of every change.
+    ReadOnly(Message),
     Recovery,
     /// The hub has adopted the cluster, or the cluster is ahead of a restored hub.
     NotAccepted(Message),
@@ -57,6 +59,7 @@ impl Wait {
     /// The reason of a condition.
     pub fn reason(&self) -> &'static str {
         match self {
+            Self::ReadOnly(_) => reason::CLUSTER_READ_ONLY,
             Self::Recovery => reason::PROGRESSING,
             Self::NotAccepted(_) => reason::CLUSTER_NOT_ACCEPTED,
             Self::RestoredWriter(_) => reason::DEPENDENCY_NOT_READY,
@@ -75,9 +78,10 @@ impl Wait {
     pub fn message(&self) -> Message {
         match self {
             Self::Recovery => "the hub recovers, and changes no cluster until that ends".into(),
-            Self::NotAccepted(message) | Self::Stage(message) | Self::Approval(message) => {
-                message.clone()
-            }
+            Self::ReadOnly(message)
+            | Self::NotAccepted(message)
+            | Self::Stage(message)
+            | Self::Approval(message) => message.clone(),
             Self::RestoredWriter(writer) => {
                 format!("{writer} has not run since the recovery").into()
             }

@@ -19,7 +19,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::headers;
+use super::{Rules, headers, read_only};
 
 /// The time limit for the headers of a response. Kubernetes gives admission webhooks 34 s.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
@@ -47,7 +47,7 @@ pub struct ClusterApi {
     state: watch::Sender<State>,
     direct: Arc<Permits>,
     relayed: Arc<Permits>,
-    exclusions: Exclusions,
+    rules: Arc<Rules>,
 }
 
 #[derive(Default)]
@@ -81,6 +81,8 @@ pub(super) struct Facts {
     /// The reason why requests would fail, if there is one.
     pub outage: Option<String>,
     pub is_relayed: bool,
+    /// The reason why the cluster takes no writes, if there is one.
+    pub read_only: Option<String>,
 }
 
 /// The cluster is reached with one client until this is dropped or replaced.
@@ -103,10 +105,10 @@ impl Drop for Connection {
 }
 
 impl ClusterApi {
-    pub(super) fn new(name: &str, exclusions: Exclusions) -> Self {
+    pub(super) fn new(name: &str, rules: Arc<Rules>) -> Self {
         let direct = Permits::new(MAX_OPEN);
         let relayed = Permits::new(MAX_OPEN_RELAYED);
-        Self { name: name.to_owned(), state: watch::Sender::default(), direct, relayed, exclusions }
+        Self { name: name.to_owned(), state: watch::Sender::default(), direct, relayed, rules }
     }
 
     pub(super) fn set_facts(&self, facts: Facts) {
@@ -201,8 +203,15 @@ impl ClusterApi {
         let outgoing = Request::builder().method(request.method()).uri(target);
         let outgoing = outgoing.body(request.body().clone());
         let mut outgoing = outgoing.map_err(|it| Failure::bad_request(chain(&it)))?;
-        *outgoing.headers_mut() =
-            headers::of_request(request.headers(), user, &|it| self.is_reserved(it))?;
+        *outgoing.headers_mut() = if self.is_read_only() {
+            outgoing.headers_mut().clone_from(request.headers());
+            self.refuse_change(&outgoing)?;
+            let is_withheld = |it: &str| self.rules.withholds(&self.name, it);
+            read_only::authorize(&outgoing, user, self.rules.authorizer(), &is_withheld)?;
+            headers::of_read(request.headers())
+        } else {
+            headers::of_request(request.headers(), user, &|it| self.is_reserved(it))?
+        };
         let response = self.send(outgoing).await;
         self.log(user, target, &request, &response);
         let mut response = response?;
@@ -220,6 +229,17 @@ impl ClusterApi {
             }
         });
         Ok(response.map(|_| Body::empty()))
+    }
+
+    fn is_read_only(&self) -> bool {
+        self.state.borrow().facts.read_only.is_some()
+    }
+
+    fn refuse_change(&self, request: &Request<Bytes>) -> Result<(), Failure> {
+        match &self.state.borrow().facts.read_only {
+            Some(why) if !read_only::is_read(request) => Err(Failure::forbidden(why.clone())),
+            _ => Ok(()),
+        }
     }
 
     /// Logs a forwarded request without its query, which has the command of `kubectl exec`.
@@ -256,6 +276,7 @@ impl ClusterApi {
     }
 
     async fn send(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Failure> {
+        self.refuse_change(&request)?;
         let may_repeat = may_repeat(&request);
         let mut is_sent = false;
         let sent = async {
@@ -294,7 +315,7 @@ impl ClusterApi {
     }
 
     fn is_reserved(&self, namespace: &str) -> bool {
-        matches!((self.exclusions)(&self.name, namespace), Some(Exclusion::Reserved(_)))
+        matches!((self.rules.exclusions)(&self.name, namespace), Some(Exclusion::Reserved(_)))
     }
 
     /// Counts an open request of a user, until the permit is dropped. `forward` does this itself.
@@ -403,7 +424,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn requests_wait_for_the_next_agent_during_a_handover() {
-        let api = ClusterApi::new("eu", Arc::new(|_, _| None));
+        let api = ClusterApi::new("eu", Rules::new(Arc::new(|_, _| None)));
         let _old = api.connect(agent(Some(200)));
         api.begin_handover();
         assert_eq!(post(&api, "/pods").await, (503, Some(HANDOVER_RETRY_SECONDS)));
@@ -417,7 +438,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn request_in_flight_is_repeated_only_if_that_is_harmless() {
         for (path, retry) in [("/pods/a/eviction", Some(HANDOVER_RETRY_SECONDS)), ("/pods", None)] {
-            let api = ClusterApi::new("eu", Arc::new(|_, _| None));
+            let api = ClusterApi::new("eu", Rules::new(Arc::new(|_, _| None)));
             let _old = api.connect(agent(None));
             let (failed, ()) = tokio::join!(post(&api, path), async { api.begin_handover() });
             assert_eq!(failed, (503, retry));

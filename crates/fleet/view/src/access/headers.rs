@@ -2,7 +2,7 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use kogge_apiserver::{User, status::Failure, websocket};
-use kogge_client::forward::IMPERSONATE_USER;
+use kogge_client::forward::{AS_AGENT, IMPERSONATE_USER};
 use kogge_model::well_known::{CLUSTER_ADMINS, MASTERS};
 
 /// Headers that apply to one connection only (RFC 9110, 7.6.1).
@@ -27,11 +27,7 @@ pub(super) fn of_request(
     if is_system(&user.name, is_reserved) {
         return Err(refuse("that name belongs to a component of each cluster"));
     }
-    let is_dropped = |name: &str| {
-        matches!(name, "content-length" | "expect" | "sec-websocket-protocol")
-            || IDENTITY.iter().any(|it| name.starts_with(it))
-    };
-    let mut headers = end_to_end(given, true, is_dropped);
+    let mut headers = end_to_end(given, true, is_of_caller);
     headers.extend(protocols(given).map(|it| (header::SEC_WEBSOCKET_PROTOCOL, it)));
     let groups = user
         .groups
@@ -46,6 +42,19 @@ pub(super) fn of_request(
         headers.append(HeaderName::from_static(header), value);
     }
     Ok(headers)
+}
+
+/// Replaces the caller's credentials with those of the agent. The hub must have authorized the request.
+pub(super) fn of_read(given: &HeaderMap) -> HeaderMap {
+    let mut headers = end_to_end(given, false, is_of_caller);
+    headers.insert(AS_AGENT, HeaderValue::from_static("true"));
+    headers
+}
+
+/// Whether a header is only for the hub.
+fn is_of_caller(name: &str) -> bool {
+    matches!(name, "content-length" | "expect" | "sec-websocket-protocol")
+        || IDENTITY.iter().any(|it| name.starts_with(it))
 }
 
 /// Keeps pages of clusters from running scripts or setting cookies under the hub's address.

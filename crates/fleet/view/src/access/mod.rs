@@ -2,20 +2,32 @@
 //!
 //! Reading order: [`ClusterApis`] lists the clusters, `cluster` sends requests to one, `headers`
 //! sets the caller's identity, and `proxy` serves `/clusters/NAME/`. `impersonated` has the
-//! clients of backups and restores.
+//! clients of backups and restores. `read_only` has the rules for clusters that kogge may not change.
 
 mod cluster;
 mod headers;
 mod impersonated;
 pub mod proxy;
+mod read_only;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
-use kogge_api::{ConditionStatus, condition, find_condition, fleet::Cluster, reason};
+use kogge_api::{
+    ConditionStatus, condition, find_condition,
+    fleet::{self, Cluster},
+    reason,
+};
+use kogge_placement::trust::Exclusion;
 use tokio::{sync::watch, task::JoinSet};
 
 use self::cluster::Facts;
-pub use self::cluster::{ClusterApi, Connection, Exclusions};
+pub use self::{
+    cluster::{ClusterApi, Connection, Exclusions},
+    read_only::Authorizer,
+};
 use crate::SMALL_FLEET;
 
 /// Reasons of a `Ready` condition that is not true, although the cluster may answer.
@@ -27,13 +39,42 @@ pub(crate) type ByName = BTreeMap<String, Arc<ClusterApi>>;
 #[derive(Clone)]
 pub struct ClusterApis {
     clusters: watch::Sender<ByName>,
+    rules: Arc<Rules>,
+}
+
+/// The hub's answers about the users of all clusters.
+struct Rules {
     exclusions: Exclusions,
+    authorizer: OnceLock<Box<Authorizer>>,
+}
+
+impl Rules {
+    fn new(exclusions: Exclusions) -> Arc<Self> {
+        Arc::new(Self { exclusions, authorizer: OnceLock::new() })
+    }
+
+    /// Allows nothing until the hub has started.
+    fn authorizer(&self) -> &Authorizer {
+        match self.authorizer.get() {
+            Some(it) => it.as_ref(),
+            None => &|_, _| false,
+        }
+    }
+
+    fn withholds(&self, cluster: &str, namespace: &str) -> bool {
+        (self.exclusions)(cluster, namespace).is_some_and(|it| it != Exclusion::ReadOnly)
+    }
 }
 
 impl ClusterApis {
     /// ServiceAccounts of reserved namespaces are never impersonated.
     pub fn new(exclusions: Exclusions) -> Self {
-        Self { clusters: watch::Sender::default(), exclusions }
+        Self { clusters: watch::Sender::default(), rules: Rules::new(exclusions) }
+    }
+
+    /// Sets the RBAC that decides who reads a read-only cluster.
+    pub fn authorize_by(&self, authorizer: Box<Authorizer>) {
+        self.rules.authorizer.get_or_init(|| authorizer);
     }
 
     /// The number of clusters in the fleet.
@@ -52,7 +93,7 @@ impl ClusterApis {
     /// Whether a role in a namespace shows nothing of a cluster: the namespace is reserved there, or
     /// nobody has accepted the cluster.
     pub fn withholds(&self, cluster: &str, namespace: &str) -> bool {
-        (self.exclusions)(cluster, namespace).is_some()
+        self.rules.withholds(cluster, namespace)
     }
 
     /// The clusters that a role in a namespace shows. `None` if it shows all, also those that have left.
@@ -107,7 +148,7 @@ impl ClusterApis {
         self.clusters.send_if_modified(|all| {
             let before = all.len();
             if let Some(cluster) = cluster {
-                let new = || Arc::new(ClusterApi::new(name, self.exclusions.clone()));
+                let new = || Arc::new(ClusterApi::new(name, self.rules.clone()));
                 let api = all.entry(name.to_owned()).or_insert_with(new);
                 api.set_facts(facts(cluster));
             } else if let Some(api) = all.remove(name) {
@@ -124,6 +165,7 @@ fn facts(cluster: &Cluster) -> Facts {
     let outage = unready.filter(|it| !MAY_ANSWER.contains(&it.reason.as_str()));
     Facts {
         outage: outage.map(|it| it.message.clone()),
+        read_only: fleet::read_only(cluster).map(|it| it.text),
         is_relayed: condition(condition::CONNECTED)
             .is_some_and(|it| it.reason == reason::THROUGH_MEMBER),
     }

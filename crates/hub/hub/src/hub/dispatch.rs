@@ -164,6 +164,10 @@ impl Dispatch {
         {
             self.send(Signal::Content(&self.hub.cache.templates_on(&change.key.name)));
         }
+        let may_write = |it: Option<&Cluster>| it.is_none_or(|it| it.trust.may_write());
+        if may_write(cluster.as_ref()) != may_write(self.cluster(&change.key).as_ref()) {
+            self.hub.works.end_streams(&change.key.name);
+        }
         self.enqueue_defined(&change.key);
         self.controllers.all.enqueue_affected(change);
         if is_cluster(&change.key) && change.object.is_some() {

@@ -170,6 +170,7 @@ impl Hub {
         let hub = Context::new(engine, tenants, works, departures, apis);
         let mut tasks = JoinSet::new();
         started.set(&hub);
+        authorize_reads(&hub);
         pull::grant(&exempt).await?;
         tasks.spawn(events::write(exempt, recorded, options.now));
         let (reports, report_events) = Reports::new();
@@ -323,7 +324,7 @@ fn start_dispatch(
 
 fn cluster_apis(policies: Policies) -> ClusterApis {
     ClusterApis::new(Arc::new(move |cluster, namespace| {
-        let all = policies.clusters();
+        let all = policies.all_clusters();
         let found = all.binary_search_by_key(&cluster, |it| &it.name).map(|at| &all[at]);
         let unknown = kogge_placement::Cluster::default();
         policies.exclusion(
@@ -332,6 +333,14 @@ fn cluster_apis(policies: Policies) -> ClusterApis {
             &Limits::default(),
         )
     }))
+}
+
+/// The reference is weak, since the API server holds the clusters' APIs.
+fn authorize_reads(hub: &Shared) {
+    let weak = Arc::downgrade(hub);
+    hub.apis.authorize_by(Box::new(move |user, request| {
+        weak.upgrade().is_some_and(|hub| hub.server.allows(user, request))
+    }));
 }
 
 /// Serves the objects that the hub does not store: works, those of the clusters, and backups.

@@ -97,7 +97,7 @@ impl Routes {
         };
         let is_wanted =
             |name: &&String| selection.clusters.is_empty() || selection.clusters.contains(*name);
-        let clusters = self.policies.clusters();
+        let clusters = self.policies.all_clusters();
         let covered = clusters.iter().filter(|it| coverage.has(it)).map(|it| &it.name);
         covered.filter(is_wanted).map(entry).collect()
     }

@@ -111,7 +111,7 @@ impl Request {
     }
 }
 
-/// Returns the clusters that match a pattern, or all clusters if there is no pattern.
+/// Returns the managed clusters that match a pattern, or all if there is no pattern.
 pub async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<String>> {
     let mut names = cluster_names(hub).await?;
     for pattern in patterns {
@@ -122,7 +122,11 @@ pub async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<S
     names.retain(|name| {
         patterns.is_empty() || patterns.iter().any(|it| Syntax::Velero.matches(it, name))
     });
-    Ok(names)
+    if names.is_empty() {
+        return Ok(names);
+    }
+    let managed = selection::managed(selection::select(hub, &names).await?, patterns)?;
+    Ok(managed.into_iter().map(|it| it.metadata.name).collect())
 }
 
 pub fn cluster(text: &str) -> Result<String, &'static str> {

@@ -53,7 +53,11 @@ impl Clusters {
             }
             (selected, _) => selected,
         };
-        Ok(Selected { clusters: clusters?, hub, dry_run: self.dry_run })
+        Ok(Selected {
+            clusters: selection::managed(clusters?, &terms)?,
+            hub,
+            dry_run: self.dry_run,
+        })
     }
 }
 

@@ -82,7 +82,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     ];
     let offered: Vec<_> = offered
         .into_iter()
-        .filter(|(_, is_offered)| *is_offered)
+        .filter(|(_, is_offered)| *is_offered && !typed.spec.is_read_only())
         .map(|(action, _)| action)
         .collect();
     let actions = actions::buttons(visit, &key, &offered).await?;

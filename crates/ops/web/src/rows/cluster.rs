@@ -137,6 +137,9 @@ impl Row for Cluster {
 }
 
 fn restricted(condition: &Condition) -> Status {
+    if condition.kind == condition::READ_ONLY {
+        return Status::new(Tone::Good, "ready, read-only");
+    }
     let text = match condition.reason.as_str() {
         _ if condition.kind == condition::FROZEN => "frozen",
         reason::CORDONED => "cordoned",

@@ -69,7 +69,7 @@ fn is_record(key: &ObjectKey) -> bool {
 /// The fields of a user's spec whose values the hub decides.
 fn own_fields(key: &ObjectKey) -> &'static [&'static str] {
     if CLUSTER.matches(key) {
-        &["id", "taints"]
+        &["access", "id", "taints"]
     } else if KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key) {
         &["suspend"]
     } else {

@@ -35,6 +35,11 @@ pub struct Cuts {
     pub workloads: BTreeSet<String>,
     /// The state was still too large, so it lacks its capacity, and perhaps its usage and its kinds.
     pub lacks_capacity: bool,
+    /// The cluster does not let the agent list its nodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forbids_nodes: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forbids_pods: bool,
 }
 
 impl Cuts {
@@ -68,6 +73,7 @@ pub(super) fn bound(mut state: ClusterState) -> ClusterState {
         watches_instances: _,
         shares_services: _,
         holds_namespaces: _,
+        is_read_only: _,
         term: _,
     } = &mut state;
     *kubernetes_version = short_name(mem::take(kubernetes_version));

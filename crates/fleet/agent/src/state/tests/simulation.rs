@@ -262,6 +262,7 @@ impl Simulation {
             | Desired::Times(_)
             | Desired::Watch { .. }
             | Desired::Sharing(_)
+            | Desired::ReadOnly { .. }
             | Desired::DeletionsApproved
             | Desired::Cause { .. } => {}
         }

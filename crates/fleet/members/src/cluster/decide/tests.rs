@@ -3,7 +3,7 @@ use kogge_model::well_known::APPROVE_DELETIONS;
 use super::*;
 
 fn access() -> Access {
-    Access::Kubeconfig { server: "https://a".into(), text: String::new() }
+    Access::Kubeconfig { server: "https://a".into(), text: String::new(), is_read_only: false }
 }
 
 fn cluster(ready: Result<(), Unready>) -> Observed {
@@ -26,6 +26,8 @@ fn cluster(ready: Result<(), Unready>) -> Observed {
         recovering: None,
         was_removed: false,
         reapplied: false,
+        has_rights: None,
+        has_objects: false,
     }
 }
 

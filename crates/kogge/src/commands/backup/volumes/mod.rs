@@ -94,6 +94,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let clusters =
         selection::select(&hub.client, if args.cluster.is_empty() { &all } else { &args.cluster })
             .await?;
+    let clusters = selection::managed(clusters, &args.cluster)?;
     let keys = args.keys(&hub, &storage, &clusters).await?;
     let has_key_per_cluster = matches!(keys, Keys::ByCluster(_));
     let add_on = AddOn {

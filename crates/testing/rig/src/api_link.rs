@@ -1,13 +1,17 @@
 //! An agent's way to its cluster's API server, which a test can cut.
 
 use std::sync::{
-    Arc,
+    Arc, Mutex,
     atomic::{AtomicBool, Ordering},
 };
 
+use http::{Method, Request};
 use kogge_apiserver::{ApiServer, User};
-use kogge_client::Client;
+use kogge_client::{Client, forward::ResponseBody};
 use tower::{BoxError, ServiceExt as _, service_fn};
+
+/// The requests other than GET that have reached a server, as `METHOD PATH`.
+pub type Writes = Arc<Mutex<Vec<String>>>;
 
 pub struct ApiLink {
     pub client: Client,
@@ -16,11 +20,14 @@ pub struct ApiLink {
 
 impl ApiLink {
     /// Needs the context of the runtime.
-    pub fn to(server: &ApiServer) -> Self {
+    pub fn to(server: &ApiServer, writes: Option<Writes>) -> Self {
         let is_cut = Arc::new(AtomicBool::new(false));
         let local = server.local(User::system("user"));
         let state = is_cut.clone();
-        let send = move |request| {
+        let send = move |request: Request<ResponseBody>| {
+            if let Some(writes) = writes.as_ref().filter(|_| request.method() != Method::GET) {
+                writes.lock().unwrap().push(format!("{} {}", request.method(), request.uri()));
+            }
             let server = (!state.load(Ordering::Relaxed)).then(|| local.clone());
             async move {
                 let server = server.ok_or("the connection timed out")?;

@@ -21,7 +21,7 @@ use tokio::{runtime::Runtime, task::JoinSet};
 
 use crate::{
     agent,
-    api_link::ApiLink,
+    api_link::{ApiLink, Writes},
     clock, clusters,
     hub::{HubHost, Socket},
     sockets,
@@ -52,6 +52,10 @@ struct Agent {
 struct Cluster {
     server: ApiServer,
     api: Api,
+    /// Its agent has the flag `--read-only`.
+    is_locked: bool,
+    /// Only recorded for a cluster that has joined read-only.
+    writes: Option<Writes>,
     _simulator: Option<SimMember>,
     _socket: Option<Serving>,
 }
@@ -133,6 +137,29 @@ spec:
         self.join(name);
     }
 
+    /// Joins a simulated cluster as read-only. Its agent's account has all rights, so only kogge's own
+    /// locks hold. Without `is_locked`, the agent lacks its flag too.
+    pub fn add_read_only(&mut self, name: &str, is_locked: bool) {
+        let simulator = self.runtime().block_on(clusters::simulated(name, Duration::ZERO));
+        self.add(name, simulator.server().clone(), Some(simulator));
+        self.clusters.get_mut(name).unwrap().writes = Some(Writes::default());
+        self.hub.apply(json!({"apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
+            "metadata": {"name": name}, "spec": {"syncMode": "Pull", "access": "ReadOnly"}}));
+        self.pass(Duration::from_millis(2));
+        self.set_locked(name, is_locked);
+    }
+
+    /// Restarts an agent with or without the flag `--read-only`.
+    pub fn set_locked(&mut self, name: &str, is_locked: bool) {
+        self.clusters.get_mut(name).unwrap().is_locked = is_locked;
+        self.start_agent(name);
+    }
+
+    /// The requests other than GET that kogge has sent to a cluster since [`Self::add_read_only`].
+    pub fn writes_to(&self, name: &str) -> Vec<String> {
+        self.clusters[name].writes.as_ref().unwrap().lock().unwrap().clone()
+    }
+
     /// Joins a cluster that is only an API server with a node.
     pub fn add_bare(&mut self, name: &str) {
         self.add(name, self.runtime().block_on(clusters::bare()), None);
@@ -158,7 +185,14 @@ spec:
         });
         self.clusters.insert(
             name.to_owned(),
-            Cluster { server, api, _simulator: simulator, _socket: socket },
+            Cluster {
+                server,
+                api,
+                is_locked: false,
+                writes: None,
+                _simulator: simulator,
+                _socket: socket,
+            },
         );
     }
 
@@ -269,8 +303,10 @@ spec:
     /// Starts an agent, in place of the running one.
     pub fn start_agent(&mut self, cluster: &str) {
         let _context = self.time.runtime().enter();
-        let link = ApiLink::to(&self.clusters[cluster].server);
-        let tasks = agent::start(cluster, link.client.clone(), self.host.address());
+        let Cluster { server, writes, is_locked, .. } = &self.clusters[cluster];
+        let link = ApiLink::to(server, writes.clone());
+        let client = if *is_locked { link.client.read_only() } else { link.client.clone() };
+        let tasks = agent::start(cluster, client, self.host.address());
         self.agents.insert(cluster.to_owned(), Agent { _tasks: tasks, link });
     }
 

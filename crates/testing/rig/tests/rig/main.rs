@@ -30,6 +30,7 @@ mod moves;
 mod objects;
 mod on_call;
 mod planned_removals;
+mod read_only;
 mod release_histories;
 mod release_removals;
 mod removals;

@@ -9,6 +9,8 @@ use super::steps::Step;
 
 pub const CLUSTERS: [&str; 2] = ["member1", "member2"];
 
+pub const READ_ONLY: &str = "member3";
+
 /// A history's seconds pass this much faster in real time.
 const HASTE: u32 = 3;
 
@@ -23,7 +25,13 @@ impl Way {
     /// The clusters of `kogge up` end with its hub, and only a new process could join them again.
     pub fn can_play(self, step: Step) -> bool {
         self == Self::Rig
-            || !matches!(step, Step::Rejoin(_) | Step::Restore | Step::LoseControlPlaneForAWhile(_))
+            || !matches!(
+                step,
+                Step::Rejoin(_)
+                    | Step::JoinReadOnly(_)
+                    | Step::Restore
+                    | Step::LoseControlPlaneForAWhile(_)
+            )
     }
 }
 

@@ -78,6 +78,10 @@ fn history(seed: u64, way: Way) -> History {
     if seed % 5 == 2 && way.can_play(outage) {
         history.insert(STEPS / 2, (outage, 1));
     }
+    let read_only = Step::JoinReadOnly(seed.is_multiple_of(2));
+    if seed % 5 < 2 && way.can_play(read_only) {
+        history.insert(1, (read_only, 0));
+    }
     history
 }
 
@@ -160,7 +164,14 @@ impl Played {
     /// The histories must have played each kind of step, and each check must have been active.
     #[track_caller]
     fn check_coverage(&self) {
-        let all = [&Step::all(0, 0)[..], &Step::moves(0), &Step::routes(0), &Step::FIRST].concat();
+        let all = [
+            &Step::all(0, 0)[..],
+            &Step::moves(0),
+            &Step::routes(0),
+            &Step::FIRST,
+            &[Step::JoinReadOnly(true)],
+        ]
+        .concat();
         let missing: Vec<_> = all.iter().filter(|it| !self.kinds.contains(&it.kind())).collect();
         assert!(missing.is_empty(), "these steps were never played: {missing:?}");
         assert!(self.deletions > 0, "no deletion was compared with a plan");
@@ -327,7 +338,26 @@ fn each_check_can_fail() {
     let all = promises::FLOORS.into_iter().map(|(promise, _)| promise);
     let kept: Vec<_> = all.filter(|it| !promises.tally.broken.contains_key(it)).collect();
     let others = [&promises::OF_TEMPLATES[..], &[promises::UNDONE], &promises::OF_TRAFFIC];
-    assert_eq!(kept, others.concat());
+    let apart = vec![promises::OF_ADVICE, promises::OF_READ_ONLY];
+    assert_eq!(kept, [others.concat(), apart].concat());
+}
+
+#[test]
+fn checks_of_advice_and_of_a_read_only_cluster_can_fail() {
+    let mut world = World::start(Way::Rig);
+    let mut promises = Promises::new(&world);
+    world.take(Step::JoinReadOnly(false));
+    world.host.pass(5);
+    let hub = world.host.hub();
+    hub.patch(["cluster", host::READ_ONLY], r#"{"spec": {"access": "Managed"}}"#);
+    // The fault of a missing directory quotes its name.
+    let path = "'a; to go on, run: kogge unfreeze member1'";
+    hub.apply(kogge_rig::instances::kustomization("odd", "fleet", path, ""));
+    world.host.pass(5);
+    promises.check(&world);
+    promises.check_status(&world);
+    let both = [promises::OF_ADVICE, promises::OF_READ_ONLY];
+    assert_eq!(both.map(|it| promises.tally.broken.contains_key(it)), [true; 2]);
 }
 
 /// The hub needs some time to notice that an agent has stopped, and reports its last status so long.

@@ -3,6 +3,7 @@
 mod advice;
 mod end;
 mod excuses;
+mod read_only;
 mod routes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +49,9 @@ const RESTORED: &str = "a restore that has completed has brought its objects and
 const PAUSED: &str = "kogge changes nothing in a namespace whose data is being restored";
 pub const OF_TEMPLATES: [&str; 2] = [GREEN_TEMPLATE, SEEN_TEMPLATE];
 pub const OF_TRAFFIC: [&str; 3] = [NAMED, WITHDRAWN, IMPORTED];
-pub const FLOORS: [Floor; 22] = [
+pub const OF_ADVICE: &str = advice::RUNNABLE;
+pub const OF_READ_ONLY: &str = read_only::UNTOUCHED;
+pub const FLOORS: [Floor; 23] = [
     (STAYS, 100),
     (FROZEN, 5),
     (PLANNED, 50),
@@ -71,6 +74,7 @@ pub const FLOORS: [Floor; 22] = [
     (WITHDRAWN, 0),
     (IMPORTED, 0),
     (advice::RUNNABLE, 1),
+    (read_only::UNTOUCHED, 15),
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -299,6 +303,7 @@ impl Promises {
             self.check_guests(world, at);
         }
         self.check_restores(world);
+        self.check_read_only(world);
         if was_rolled_back && world.is_rolled_back() {
             self.check_undo(world.way);
         }

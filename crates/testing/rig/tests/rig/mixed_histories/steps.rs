@@ -39,6 +39,8 @@ pub enum Step {
     /// The agent lives, but does not reach its API server for much longer than that.
     LoseControlPlaneForAWhile(usize),
     Rejoin(usize),
+    /// A third cluster joins read-only, with the labels of the first. With `false`, its agent lacks the flag.
+    JoinReadOnly(bool),
     RestartHub,
     Restore,
     /// A namespace of the cluster is restored from a backup. With `true`, its PVC gets the old volume.

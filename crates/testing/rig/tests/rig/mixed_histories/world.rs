@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 use super::{
     application, census, guests,
-    host::{CLUSTERS, Host, Way},
+    host::{CLUSTERS, Host, READ_ONLY, Way},
     repository::{self, Content, Part, STORES, TRACKS},
     restores::Restored,
     steps::{Outcome, Step},
@@ -45,6 +45,7 @@ pub enum State {
     Staged,
     NodesScaled,
     HasTenant,
+    HasReadOnly,
     Forbidden(usize),
     HasInputs,
     WrongInput(usize),
@@ -185,6 +186,13 @@ impl World {
         Outcome::default()
     }
 
+    fn join_read_only(&mut self, is_locked: bool) {
+        self.toggle(State::HasReadOnly);
+        self.host.rig().add_read_only(READ_ONLY, is_locked);
+        let labels = json!({"track": TRACKS[0], "kogge.dev/clusterset": "main"});
+        self.host.hub().patch(["cluster", READ_ONLY], json!({"metadata": {"labels": labels}}));
+    }
+
     /// Gives a Cluster its labels, and its time until it counts as dead.
     fn describe(&self, at: usize) {
         let set = (self.is(State::HasTraffic) && !self.is(State::Apart(at))).then_some("main");
@@ -208,6 +216,7 @@ impl World {
             Step::Approve => return self.ask(RolloutRequest::Approve),
             Step::Undo => return self.ask(RolloutRequest::Undo),
             Step::Rejoin(at) => return self.rejoin(at),
+            Step::JoinReadOnly(is_locked) => self.join_read_only(is_locked),
             Step::RenameRoot => self.rename_root(),
             Step::RenameTemplateOwner(at) => self.rename_store_owner(at),
             Step::DeleteOrApplyApp(is_first) => self.delete_or_apply("tool", is_first),
@@ -576,6 +585,7 @@ impl World {
             State::Deleted(_)
             | State::NodesScaled
             | State::HasTenant
+            | State::HasReadOnly
             | State::HasApplication
             | State::HasFollower
             | State::Swapped

@@ -175,5 +175,8 @@ pub const HANDED_OVER: &str = "kogge.dev/handed-over";
 /// The annotation of such a binding with the `spec.clusters` of the backup, as JSON.
 pub const EARLIER_CLUSTERS: &str = "kogge.dev/earlier-clusters";
 
+/// The annotation of a Cluster with its names and URLs in Argo CD or Flux, separated by commas.
+pub const KNOWN_AS: &str = "kogge.dev/known-as";
+
 /// The label that a restore gives each object, with the name of the Restore.
 pub const RESTORE_NAME_LABEL: &str = "velero.io/restore-name";

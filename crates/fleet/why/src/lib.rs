@@ -5,12 +5,14 @@
 //! `cluster` does this for an object on one cluster, `fleet_cluster` for a cluster itself, and
 //! `text` formats the result. `nodes` explains the decisions of node autoscalers, `instances`
 //! the Kustomizations and HelmReleases that run once for each cluster, and `owner` the others.
-//! `dns` has the names of an object, and `logs` finds its failing pods.
+//! `dns` has the names of an object, and `logs` finds its failing pods. `foreign` has the
+//! applications that Argo CD and Flux run on the clusters.
 
 mod cluster;
 pub mod dns;
 mod explain;
 pub mod fleet_cluster;
+pub mod foreign;
 pub mod instances;
 pub mod logs;
 pub mod nodes;

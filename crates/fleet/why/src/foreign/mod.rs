@@ -1,0 +1,55 @@
+//! The applications that Argo CD and Flux run on clusters, and the workloads that kogge has not deployed.
+//!
+//! A tool's status is only its last word, so kogge judges the workloads itself, by the rules of its own.
+//! Objects of other kinds are listed and not judged.
+//!
+//! Reading order: `contents` keeps the few fields of a cluster's objects that matter, as an `application`
+//! (from `argocd` or `flux`, with texts through `messages`) or a `workload`. `place` finds the cluster of a
+//! destination. `judge` joins them all into each `run`, and `explain` writes the result of `kogge why`.
+
+mod application;
+mod argocd;
+mod contents;
+mod explain;
+mod flux;
+mod judge;
+mod messages;
+mod place;
+mod run;
+#[cfg(test)]
+mod tests;
+mod workload;
+
+use kogge_api::{
+    Kind,
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+
+pub use self::{
+    application::{Application, Destination, Outcome, Tool, ToolStatus},
+    contents::{Contents, Item},
+    explain::{Explanation, explain},
+    judge::{Judged, JudgedWorkload, Observed, judge},
+    place::Place,
+    run::{Run, summary},
+};
+
+pub const APPLICATION: Kind =
+    Kind::namespaced("argoproj.io", "v1alpha1", "Application", "applications");
+
+/// The kinds of applications. A cluster may serve them in other versions.
+pub const KINDS: [Kind; 3] = [APPLICATION, KUSTOMIZATION, HELM_RELEASE];
+
+/// The kinds that kogge judges.
+pub const WORKLOADS: [Kind; 5] = [
+    Kind::namespaced("apps", "v1", "Deployment", "deployments"),
+    Kind::namespaced("apps", "v1", "StatefulSet", "statefulsets"),
+    Kind::namespaced("apps", "v1", "DaemonSet", "daemonsets"),
+    Kind::namespaced("batch", "v1", "Job", "jobs"),
+    Kind::namespaced("batch", "v1", "CronJob", "cronjobs"),
+];
+
+pub const POD: Kind = Kind::namespaced("", "v1", "Pod", "pods");
+
+/// Stands for the cluster of an application whose destination is no cluster of the fleet.
+pub const OUTSIDE: &str = "outside the fleet";

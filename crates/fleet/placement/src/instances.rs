@@ -23,7 +23,12 @@ pub fn selects(policy: &Policy, cluster: &Cluster, has_it: bool) -> bool {
         && matches!(exclusion, None | Some(Exclusion::NotAccepted))
         && untolerated(&cluster.taints, tolerations).is_none()
         && takes_new(cluster, tolerations);
-    placement.cluster_affinity.as_ref().is_none_or(|it| matches(it, cluster)) && (has_it || is_open)
+    names(policy, cluster) && !cluster.trust.is_only_shown() && (has_it || is_open)
+}
+
+/// Whether the policy's affinity matches a cluster.
+pub fn names(policy: &Policy, cluster: &Cluster) -> bool {
+    policy.spec.placement.cluster_affinity.as_ref().is_none_or(|it| matches(it, cluster))
 }
 
 /// The reason why a cluster of the policy gets its first instance only later.

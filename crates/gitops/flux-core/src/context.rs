@@ -102,6 +102,9 @@ pub enum Versions {
 pub trait Fleet: Send + Sync {
     fn clusters(&self) -> Arc<Vec<Cluster>>;
 
+    /// The read-only clusters too, to explain their absence.
+    fn all_clusters(&self) -> Arc<Vec<Cluster>>;
+
     /// The facts that keep changes off a cluster now.
     fn standing(&self, cluster: &str) -> Standing;
 

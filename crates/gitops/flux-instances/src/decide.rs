@@ -115,6 +115,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     }
     clusters.sort();
     plan.message.extend(forbidden(seen, policy));
+    plan.message.extend(read_only(seen, policy));
     let later = later(seen, policy, &clusters);
     let is_idle = seen.parent.annotation(ALLOW_NO_CLUSTERS) == Some("true")
         && later.is_none()
@@ -130,6 +131,13 @@ fn forbidden(seen: &Observed<'_>, policy: &Policy) -> Option<String> {
     let rule = all.first()?.forbidden_by.as_ref()?;
     let names = list(all.iter().map(|it| &it.name), MOST_NAMED);
     Some(format!("; TenantPolicy {rule} does not allow {names}"))
+}
+
+/// The end of a message, with the read-only clusters that the policy matches.
+fn read_only(seen: &Observed<'_>, policy: &Policy) -> Option<String> {
+    let all = seen.clusters.iter().filter(|it| it.trust.is_only_shown());
+    let names = list(all.filter(|it| instances::names(policy, it)).map(|it| &it.name), MOST_NAMED);
+    (!names.is_empty()).then(|| format!("; read-only clusters get no instance ({names})"))
 }
 
 fn later(seen: &Observed<'_>, policy: &Policy, served: &[String]) -> Option<String> {

@@ -184,7 +184,7 @@ impl Parents {
             self.set_finalizer(parent, true).await?;
         }
         let policy = self.hub.fleet.instance_policy(stored);
-        let clusters = self.hub.tenants.limits_of(stored).mark(self.hub.fleet.clusters());
+        let clusters = self.hub.tenants.limits_of(stored).mark(self.hub.fleet.all_clusters());
         let policy = policy.as_ref();
         let is_recovering = self.hub.recovery.is_active();
         let dropped = &self.dropped(policy, &instances, is_recovering);

@@ -54,7 +54,7 @@ pub(super) fn review(
         let power = format!("{policy} can change every field");
         check_rights(request, &policy.spec.resource_selectors, &power, server)?;
     }
-    warnings.extend(policy.warnings(&policies.clusters()));
+    warnings.extend(policy.warnings(&policies.all_clusters()));
     let is_visible = |it: &ObjectKey| server.is_some_and(|server| may_get(server, request, it));
     let workloads = cache.keys(|(group, kind)| {
         matches!((group.as_str(), kind.as_str()), ("", "Pod") | ("apps" | "batch", _))

@@ -39,7 +39,7 @@ pub(super) fn review(
 ) -> Result<Vec<String>, Failure> {
     let spec = checked_spec(&request.resource.kind, &request.object, &request.old);
     let spec = spec.map_err(|faults| invalid(request, faults))?;
-    let mut warnings = warnings(&spec, &policies.clusters());
+    let mut warnings = warnings(&spec, &policies.all_clusters());
     warnings.extend(ignored_marks(&request.object));
     warnings.extend(super::flux::advise_policy(&request.object, &spec));
     warnings.extend(system_warning(&request.object, &spec));

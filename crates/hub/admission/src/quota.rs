@@ -26,7 +26,7 @@ pub(super) fn review(
     if !causes.is_empty() && request.object["spec"] != request.old["spec"] {
         return Err(invalid(request, causes));
     }
-    let clusters = policies.clusters();
+    let clusters = policies.all_clusters();
     let named = spec.static_assignments.iter().map(|it| it.cluster_name.as_str());
     let unknown = named.filter(|name| !clusters.iter().any(|it| it.name == *name));
     let unknown =

@@ -56,7 +56,7 @@ pub(super) fn review_policy(
             return Err(invalid(request, vec![cause]));
         }
     }
-    let clusters = policies.clusters();
+    let clusters = policies.all_clusters();
     let mut warnings = check_cluster_names(request, &clusters)?;
     warnings.extend(server.iter().flat_map(|it| unknown_denials(&spec, it)));
     if spec.sources.iter().flatten().all(|it| it.starts_with('!'))

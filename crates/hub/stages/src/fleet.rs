@@ -61,6 +61,10 @@ impl Fleet for FluxFleet {
         self.policies.clusters()
     }
 
+    fn all_clusters(&self) -> Arc<Vec<Cluster>> {
+        self.policies.all_clusters()
+    }
+
     fn standing(&self, cluster: &str) -> Standing {
         self.hub.standing(cluster)
     }

@@ -39,6 +39,8 @@ fn nothing_arrives_until_the_cluster_gives_the_rights_and_an_admin_accepts() {
     shop.rig.pass_seconds(5);
     let why = hub.why("configmap/of-template", "default");
     assert!(why.contains("it is read-only"), "{why}");
+    let why = hub.why("kustomization/app", "kogge-system");
+    assert!(why.contains("read-only clusters get no instance (prod)"), "{why}");
     let early = set_access(&shop.rig, "prod", Some("Managed")).unwrap_err();
     assert!(early.contains("to give kogge the rights"), "{early}");
 

@@ -2,9 +2,10 @@
 //!
 //! `cargo xtask kube` builds it from `tests/kube` as one Go binary, and puts that into the cache.
 //! [`binary`] finds it, [`Cluster::start`] runs it. Reading order: `certs` (keys and certificates),
-//! `components` (the flags), `probe` (a small HTTPS client), `cluster` (start and stop).
+//! `components` (the flags), `probe` (a small HTTPS client), `cluster` (start and stop), `audit` (its audit log).
 //! A start takes seconds of CPU time, so a test uses a [`SharedCluster`] or a [`SharedFleet`] where it can.
 
+mod audit;
 mod certs;
 mod cluster;
 mod components;
@@ -17,6 +18,7 @@ use std::path::PathBuf;
 
 use sha2::{Digest as _, Sha256};
 
+pub use audit::{AuditLog, Audited};
 pub use certs::{Identity, authority, sign, sign_client};
 pub use cluster::{Cluster, Options};
 pub use shared::{Plane, SharedCluster, SharedFleet, SharedPlanes};

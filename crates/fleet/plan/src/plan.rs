@@ -91,7 +91,8 @@ pub enum Action {
     Delete,
     /// The object keeps running, but kogge no longer manages it.
     Release,
-    /// The object keeps running as it is, and passes from its template to an instance.
+    /// The object keeps running, and passes from its template to an instance, or from another tool to
+    /// kogge.
     TakeOver,
 }
 

@@ -16,6 +16,8 @@ pub enum Request<O = Value> {
     Approval(Approval),
     /// The switch of a Kustomization or a HelmRelease from templates to instances.
     Switch(ObjectKey),
+    /// The end of the read-only mode of this cluster.
+    Acceptance(String),
     /// The end of the hub's recovery.
     Recovery,
     /// The loss of the clusters that these terms select, such as `region=eu`.

@@ -89,6 +89,22 @@ pub(super) async fn describe(
     compared
 }
 
+/// Returns a plan with the objects that a cluster has and its works lack.
+pub(super) async fn removals(
+    reader: &Reader,
+    runtime: &Handle,
+    cluster: &str,
+    works: Vec<Arc<Work>>,
+) -> Plan {
+    let mut plan = Plan::default();
+    describe(reader, runtime, vec![(cluster.to_owned(), works)], &mut plan).await;
+    for it in &mut plan.clusters {
+        it.changes.retain(|it| matches!(it.action, Action::Delete | Action::Release));
+    }
+    plan.clusters.retain(|it| !it.changes.is_empty());
+    plan
+}
+
 /// An agent that dials the hub lends it no rights for this, so the hub reads there as the caller.
 async fn read(
     hub: Shared,
@@ -202,7 +218,13 @@ fn change(written: &Written, work: &Work, live: Option<&Value>) -> Option<Change
     let key = &work.key;
     let Some(live) = live else { return Some(Change::new(Action::Create, key.clone())) };
     let wanted = as_applied(written, work, live)?;
-    let mut fields = fields(key, &applied(live, &wanted, own_entry(live)?.fields), &wanted);
+    let fields = differences(work, &applied(live, &wanted, own_entry(live)?.fields), &wanted);
+    (!fields.is_empty()).then(|| Change { fields, ..Change::new(Action::Change, key.clone()) })
+}
+
+/// Leaves out kogge's own marks, and the fields that only a new object gets.
+fn differences(work: &Work, live: &Value, wanted: &Value) -> Vec<Field> {
+    let mut fields = fields(&work.key, live, wanted);
     fields.retain(|field| {
         let initial = field.path.strip_prefix("spec.");
         let is_initial = work.handling.initial.iter().any(|it| Some(it.as_str()) == initial);
@@ -212,7 +234,13 @@ fn change(written: &Written, work: &Work, live: Option<&Value>) -> Option<Change
             .any(|it| field.path.ends_with(&format!("[{it}]")));
         !is_initial && !is_mark && !field.path.contains("kogge.dev/")
     });
-    (!fields.is_empty()).then(|| Change { fields, ..Change::new(Action::Change, key.clone()) })
+    fields
+}
+
+/// The fields of a work that differ in an object of another tool.
+pub(super) fn takeover(written: &Written, work: &Work, live: &Value) -> Vec<Field> {
+    let Some(wanted) = as_applied(written, work, live) else { return Vec::new() };
+    differences(work, &applied(live, &wanted, &Value::Null), &wanted)
 }
 
 /// The manifest with the changes that the agent makes before an apply, in the form in which a cluster

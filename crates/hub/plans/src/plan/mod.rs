@@ -7,7 +7,9 @@
 //! renders it, with `charts`. `compare`, `live`, `stages` and `remarks` describe the result, as far as
 //! `reader` allows, and without the releases in `waiting`. `loss` needs no copy, since it calls only the planners. `recovery` compares a
 //! restored hub with its clusters, and `switch` the copies of templates with the instances that replace them.
+//! `acceptance` ends the read-only mode of a cluster.
 
+mod acceptance;
 mod approval;
 mod charts;
 mod compare;
@@ -33,7 +35,7 @@ use kogge_state::{HubState, ahead::Marks, kinds::is_cluster, rollouts::is_rollou
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 
-use self::{git::GitSync, reader::Reader, waiting::Waiting};
+use self::{acceptance::Acceptance, git::GitSync, reader::Reader, waiting::Waiting};
 use crate::sandbox::{Sandbox, place::Placer, render};
 
 /// An object of a request as JSON text, which is far smaller than its parsed form.
@@ -119,21 +121,21 @@ async fn run(
     rollouts.retain(|key| is_rollout(&key.group, &key.kind));
     let steps_rollout = !rollouts.is_empty();
     let is_undo = matches!(&request, Request::Approval(it) if it.annotation == RolloutRequest::Undo.annotation());
+    let mut accepted = None;
     match request {
+        Request::Acceptance(name) => {
+            accepted = Some(Acceptance::make(&reader, &mut sandbox, name).await?);
+        }
         Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
         Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
         Request::Approval(it)
             if it.annotation == APPROVE_DELETIONS && it.objects.iter().all(is_cluster) =>
         {
             let name = &approval::Accepted::of(&reader, &it)?.subject.name;
-            let works = vec![(name.clone(), live.hub.works.of_cluster(name))];
-            live::describe(&reader, &runtime, works, &mut plan).await;
             // The agent makes all other changes without an approval.
-            for it in &mut plan.clusters {
-                it.changes.retain(|it| matches!(it.action, Action::Delete | Action::Release));
-            }
-            plan.clusters.retain(|it| !it.changes.is_empty());
-            return Ok(plan);
+            return Ok(
+                live::removals(&reader, &runtime, name, live.hub.works.of_cluster(name)).await
+            );
         }
         Request::Approval(it) => {
             let it = approval::Accepted::of(&reader, &it)?;
@@ -179,7 +181,11 @@ async fn run(
     if is_undo {
         stages::add_old_secrets(&reader, &preview, &mut plan);
     }
+    plan.hub.extend(accepted.iter().flat_map(|it| it.instances(&reader, &preview)));
     charts::describe(&reader, preview, &mut plan);
+    if let Some(accepted) = accepted {
+        accepted.compare(&reader, &runtime, &mut plan).await?;
+    }
     if !is_approval {
         remarks::add_waits(&reader, &mut plan);
     }

@@ -133,7 +133,11 @@ fn check_sizes(request: &Request<RawObject>) -> Result<(), Refusal> {
         Request::Files(it) => (it.manifests.len(), it.manifests.as_slice()),
         Request::Approval(it) => (it.objects.len(), &[][..]),
         Request::Loss(terms) | Request::Drain(terms) => (terms.len(), &[][..]),
-        Request::Revision(_) | Request::Switch(_) | Request::Recovery | Request::Resilience => {
+        Request::Revision(_)
+        | Request::Switch(_)
+        | Request::Acceptance(_)
+        | Request::Recovery
+        | Request::Resilience => {
             return Ok(());
         }
     };

@@ -145,6 +145,7 @@ Examples:
   kogge join eu-1 --cluster-kubeconfig eu-1.yaml
   kogge join eu-1 --cluster-kubeconfig ~/.kube/config --cluster-context prod-eu \\
     --region europe --labels tier=gold
+  kogge join eu-1 --cluster-kubeconfig eu-1.yaml --read-only --dry-run
   kogge join --from argocd --source-kubeconfig argocd.yaml --dry-run
   kogge join --from cluster-api --source-kubeconfig mgmt.yaml -n fleet --copy-labels env,tier";
 

@@ -85,7 +85,7 @@ const WITH_IO: &[(&str, &str)] = &[
         "admission agent apiserver archive backup-controllers client controllers engine flux \
          members metrics owners plans protocol serving stages state store view",
     ),
-    ("join", "agent client protocol"),
+    ("join", "agent client content protocol"),
     ("migrate", "agent charts client engine fetch flux git hub join owners protocol release"),
     ("doctor", "agent client engine join protocol release"),
     ("survey", "client"),

@@ -1,106 +1,129 @@
-//! Creates the hub's ServiceAccount on a cluster, and its token.
+//! The hub's ServiceAccount on a cluster, with its roles: their manifests, and their removal.
 
-use std::time::Duration;
-
-use jiff::{SignedDuration, Timestamp};
 use kogge_client::{
-    Client,
+    Client, DeleteOptions, Error,
     command_error::{Context as _, Result},
 };
 use kogge_model::{
-    Resource, chain, object,
-    well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, RBAC_GROUP, SYSTEM_NAMESPACE},
+    ObjectKey, Resource, object,
+    well_known::{RBAC_GROUP, SYSTEM_NAMESPACE},
 };
-use kogge_protocol::ACCOUNT;
+use kogge_protocol::{ACCOUNT, IDENTITY_PATH, account::reader};
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
 
-use super::{Options, changes::Changes, namespace_object};
+use super::{changes::Changes, namespace_object, role::Role};
 
-/// The requested lifetime of the hub's token. The cluster may issue a shorter one.
-const TOKEN_SECONDS: u32 = 365 * 24 * 3600;
+pub struct Account {
+    pub name: String,
+    /// `None` for the rights of cluster-admin.
+    pub(super) role: Option<Role>,
+}
 
-/// A shorter token would expire in a backup of the hub, or while the hub is down.
-const SHORTEST: SignedDuration = SignedDuration::from_hours(90 * 24);
-
-/// The Secret with a token that does not expire.
-const SECRET: &str = "kogge-token";
-
-/// The time for the cluster's controller to fill that Secret.
-const FILLING: Duration = Duration::from_secs(15);
-
-/// Creates the account with the rights of cluster-admin. Returns a token for it.
-pub(super) async fn create(
-    cluster: &Client,
-    options: Options,
-    changes: &mut Changes,
-) -> Result<String> {
-    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount",
-        "metadata": {"name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}});
-    let binding = json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
-        "metadata": {"name": ACCOUNT},
-        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": "cluster-admin"},
-        "subjects": [{"kind": "ServiceAccount", "name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}],
-    });
-    let accounts = Resource::service_accounts();
-    let bindings =
-        Resource::new(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
-    let failed = "could not create the hub's account on the cluster";
-    changes.apply(cluster, &Resource::namespaces(), &namespace_object()).await.context(failed)?;
-    changes.apply(cluster, &accounts, &account).await.context(failed)?;
-    changes.apply(cluster, &bindings, &binding).await.context(failed)?;
-    let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
-        "spec": {"expirationSeconds": TOKEN_SECONDS}});
-    let response = cluster.post(&accounts, SYSTEM_NAMESPACE, ACCOUNT, "token", &request).await;
-    let response = response.context("could not get a token for the hub's account")?;
-    let token = response["status"]["token"].as_str();
-    let token = token.context("the cluster's response contains no token")?.to_owned();
-    let expires = object::text(&response, "/status/expirationTimestamp").parse::<Timestamp>();
-    let lifetime = expires.map_or(SHORTEST, |it| it.duration_since((options.now)()));
-    if lifetime >= SHORTEST {
-        return Ok(token);
+impl Account {
+    pub fn admin() -> Self {
+        Self { name: ACCOUNT.to_owned(), role: None }
     }
-    let hours = (lifetime.as_mins() + 30) / 60;
-    Ok(match from_secret(cluster, changes).await {
-        Ok(lasting) => {
-            (options.report)(&format!(
-                "The cluster limits tokens to {hours}h, so the hub uses the lasting token of \
-                 Secret {SYSTEM_NAMESPACE}/{SECRET}."
-            ));
-            lasting
+
+    /// Returns the read-only account of a hub.
+    pub async fn reader(hub: &Client, role: Role) -> Result<Self> {
+        let id = hub.raw(IDENTITY_PATH).await.context("could not read the hub's identity")?;
+        Ok(Self { name: reader(&id), role: Some(role) })
+    }
+
+    /// Returns all objects that a join applies to the cluster, in their order.
+    pub fn manifests(&self) -> Vec<Value> {
+        let own = self.objects().into_iter().map(|(_, object)| object);
+        [namespace_object()].into_iter().chain(own).collect()
+    }
+
+    fn objects(&self) -> Vec<(Resource, Value)> {
+        let account = self.object(Resource::service_accounts(), json!({}));
+        let Some(role) = self.role else {
+            return vec![account, self.binding("ClusterRole", "cluster-admin")];
+        };
+        let renewal = json!({"apiGroups": [""], "resources": ["serviceaccounts/token"],
+            "resourceNames": [self.name], "verbs": ["create"]});
+        vec![
+            account,
+            self.object(rbac("ClusterRole"), json!({"rules": role.rules()})),
+            self.binding("ClusterRole", &self.name),
+            self.object(rbac("Role"), json!({"rules": [renewal]})),
+            self.binding("Role", &self.name),
+        ]
+    }
+
+    fn binding(&self, kind: &str, role: &str) -> (Resource, Value) {
+        let subject =
+            json!({"kind": "ServiceAccount", "name": self.name, "namespace": SYSTEM_NAMESPACE});
+        let role = json!({"apiGroup": RBAC_GROUP, "kind": kind, "name": role});
+        self.object(
+            rbac(&format!("{kind}Binding")),
+            json!({"roleRef": role, "subjects": [subject]}),
+        )
+    }
+
+    fn object(&self, resource: Resource, mut fields: Value) -> (Resource, Value) {
+        fields["apiVersion"] = resource.api_version().into();
+        fields["kind"] = resource.kind.as_str().into();
+        fields["metadata"]["name"] = self.name.as_str().into();
+        if resource.namespaced {
+            fields["metadata"]["namespace"] = SYSTEM_NAMESPACE.into();
         }
-        Err(error) => {
-            (options.report)(&format!(
-                "warning: the cluster limits tokens to {hours}h, and issues no lasting one: \
-                 {}. The hub renews its token. After a longer outage of the hub, or its \
-                 restore from an older backup, run kogge join again.",
-                chain(&error)
-            ));
-            token
+        (resource, fields)
+    }
+
+    pub(super) async fn create(
+        &self,
+        cluster: &Client,
+        changes: &mut Changes,
+    ) -> Result<(), Error> {
+        changes.apply(cluster, &Resource::namespaces(), &namespace_object()).await?;
+        for (resource, object) in self.objects() {
+            changes.apply(cluster, &resource, &object).await?;
         }
-    })
+        Ok(())
+    }
+
+    pub(super) async fn exists(&self, cluster: &Client) -> Result<bool, Error> {
+        match cluster.get(&rbac("ClusterRoleBinding"), "", &self.name).await {
+            Err(error) if error.is_not_found() => Ok(false),
+            found => found.map(|_| true),
+        }
+    }
+
+    /// Deletes the account and its roles. Kubernetes then deletes the Secret of a lasting token.
+    pub async fn delete(&self, cluster: &Client) -> Result<(), Error> {
+        for (resource, object) in self.objects().iter().rev() {
+            delete(cluster, resource, object::namespace(object), &self.name).await?;
+        }
+        Ok(())
+    }
 }
 
-/// Returns the token that Kubernetes writes into a Secret for the account.
-async fn from_secret(cluster: &Client, changes: &mut Changes) -> Result<String> {
-    let secrets = Resource::secrets();
-    let secret = json!({"apiVersion": "v1", "kind": "Secret",
-        "type": ACCOUNT_TOKEN_TYPE,
-        "metadata": {"name": SECRET, "namespace": SYSTEM_NAMESPACE,
-            "annotations": {ACCOUNT_NAME: ACCOUNT}}});
-    changes.apply(cluster, &secrets, &secret).await?;
-    let filled = async {
-        loop {
-            if let Some(token) = token_of(&cluster.get(&secrets, SYSTEM_NAMESPACE, SECRET).await?) {
-                return Ok(token);
-            }
-            sleep(Duration::from_millis(200)).await;
-        }
-    };
-    timeout(FILLING, filled).await.ok().context("no controller has filled its Secret")?
+/// Deletes kogge's namespace, unless it has any object, such as the account of another hub. Returns
+/// the reason if it stays.
+pub async fn delete_empty_namespace(cluster: &Client) -> Result<Option<String>, Error> {
+    let key = ObjectKey::new("", "Namespace", "", SYSTEM_NAMESPACE);
+    let kept = kogge_content::reason_to_keep(cluster, &key, &|_| false).await?;
+    if kept.is_none() {
+        delete(cluster, &Resource::namespaces(), "", SYSTEM_NAMESPACE).await?;
+    }
+    Ok(kept)
 }
 
-fn token_of(secret: &Value) -> Option<String> {
-    String::from_utf8(object::secret_data(secret, "token")?).ok()
+async fn delete(
+    on: &Client,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> Result<(), Error> {
+    match on.delete(resource, namespace, name, &DeleteOptions::default()).await {
+        Err(error) if error.is_not_found() => Ok(()),
+        deleted => deleted,
+    }
+}
+
+fn rbac(kind: &str) -> Resource {
+    let plural = format!("{}s", kind.to_lowercase());
+    Resource::new(RBAC_GROUP, "v1", kind, &plural, !kind.starts_with("Cluster"))
 }

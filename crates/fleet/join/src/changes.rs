@@ -82,8 +82,13 @@ impl Change {
             return timeout(DELETION, gone).await.or(Ok(()));
         };
         let now = on.get(resource, namespace, name).await?;
+        let mut before = before.clone();
+        // Only a write of its own ends the mode of a read-only Cluster.
+        if let Some(access) = now.pointer("/spec/access") {
+            before["spec"]["access"] = access.clone();
+        }
         let mut operations = Vec::new();
-        for path in ["/spec", "/data", "/metadata/labels", "/metadata/annotations"] {
+        for path in ["/spec", "/data", "/rules", "/metadata/labels", "/metadata/annotations"] {
             operations.extend(match (before.pointer(path), now.pointer(path)) {
                 (old, new) if old == new => None,
                 (Some(old), _) => Some(json!({"op": "add", "path": path, "value": old})),

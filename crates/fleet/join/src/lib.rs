@@ -1,35 +1,48 @@
 //! Adds a cluster that the hub dials to a fleet, for `kogge join` and for takeovers.
 //!
-//! A join uses the cluster's kubeconfig once, to create an `account` for the hub there. The hub
-//! stores only the token of that account. All `checks` run before the first write. The join ends
+//! A join uses the cluster's kubeconfig once, to create an `account` for the hub there. Its `grant` is
+//! cluster-admin or the read-only `role`. The hub stores only the `token` of that account. All `checks` run before the first write. The join ends
 //! when the cluster is `ready`. A join that fails before that undoes its `changes`.
 //! [`inventory`] joins all clusters that another tool lists.
 
 mod account;
 mod changes;
 mod checks;
+mod grant;
 pub mod inventory;
 mod ready;
+mod role;
+mod token;
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_api::{fleet::SyncMode, kind::CLUSTER};
+use kogge_api::{
+    condition::READ_ONLY,
+    fleet::{SyncMode, TOKEN_ACCESS},
+    kind::CLUSTER,
+};
 use kogge_client::{
     Apply, Client, Credentials,
-    command_error::{CommandError, Context as _, Result, refuse},
+    command_error::{CommandError, Context as _, Result, refuse, require},
     kubeconfig::file_or_data,
     kubeconfig_files::{Access, Loaded},
 };
 use kogge_model::{Resource, chain, command, object::text, well_known::SYSTEM_NAMESPACE};
 use kogge_protocol::{
+    account::removal,
     endpoint::{ENDPOINT, Record as EndpointRecord},
     set_location,
 };
 use serde_json::{Value, json};
 
-pub use self::checks::{OLDEST_MINOR, check, check_version, cluster_id, has_every_right};
+pub use self::{
+    account::{Account, delete_empty_namespace},
+    checks::{OLDEST_MINOR, check, check_version, cluster_id, has_every_right},
+    grant::{Grant, has_admin_token, owns_admin_account},
+    role::Role,
+};
 use self::{
     changes::Changes,
     checks::{refuse_duplicate, refuse_foreign},
@@ -93,6 +106,7 @@ pub struct Join {
     /// The server and its settings. The token is not used.
     pub address: Credentials,
     pub take_over: bool,
+    pub grant: Grant,
 }
 
 impl Join {
@@ -100,23 +114,40 @@ impl Join {
     pub async fn check(&self, hub: &Client, facts: Facts<'_>) -> Result<Value> {
         let uid = check(&self.cluster).await?;
         refuse_duplicate(hub, &self.name, &uid, false).await?;
-        let object = cluster_object(&self.name, facts, &self.address, &uid);
+        let object = self.cluster_object(hub, facts, &uid).await?;
         let dry_run = Apply { dry_run: true, ..APPLY };
-        hub.apply(&clusters(hub).await?, &object, dry_run)
-            .await
-            .context("the hub rejects the cluster")?;
-        if !self.take_over {
-            refuse_foreign(hub, &self.cluster, &self.name).await?;
+        let stored = hub.apply(&clusters(hub).await?, &object, dry_run).await;
+        let stored = stored.context("the hub rejects the cluster")?;
+        require(
+            object["spec"].get("access").is_none_or(|it| *it == stored["spec"]["access"]),
+            "the hub is of an earlier release, which has no read-only clusters",
+        )?;
+        self.refuse_foreign(hub).await?;
+        Ok(object)
+    }
+
+    async fn cluster_object(&self, hub: &Client, facts: Facts<'_>, uid: &str) -> Result<Value> {
+        let mut object = cluster_object(&self.name, facts, &self.address, uid);
+        if let Some(access) = self.access(hub).await? {
+            object["spec"]["access"] = json!(access);
         }
         Ok(object)
+    }
+
+    /// Any number of hubs may read a cluster, but only one manages it.
+    async fn refuse_foreign(&self, hub: &Client) -> Result<()> {
+        if self.take_over || self.grant.is_read_only() {
+            return Ok(());
+        }
+        refuse_foreign(hub, &self.cluster, &self.name).await
     }
 
     /// Like [`Self::check`], for a cluster that takes the name and the properties of the Cluster `lost`.
     pub async fn check_replacement(&self, hub: &Client, lost: &Value) -> Result<Value> {
         let uid = check(&self.cluster).await?;
         refuse_duplicate(hub, &self.name, &uid, true).await?;
-        refuse_foreign(hub, &self.cluster, &self.name).await?;
-        let mut object = cluster_object(&self.name, Facts::default(), &self.address, &uid);
+        self.refuse_foreign(hub).await?;
+        let mut object = self.cluster_object(hub, Facts::default(), &uid).await?;
         // An apply without these fields would remove those that the first join has set.
         for (part, field) in
             [("metadata", "labels"), ("spec", "region"), ("spec", "zones"), ("spec", "provider")]
@@ -136,20 +167,41 @@ impl Join {
         options: Options,
         stop: impl Future<Output = ()>,
     ) -> Result<()> {
+        let replaced = self.replaced_account(hub, options.report).await?;
+        let ends_management = self.grant.is_read_only()
+            && grant::member(hub, &self.name).await?.is_some_and(|it| !it.spec.is_read_only());
         let mut changes = Changes::default();
         let joined = tokio::select! {
             joined = self.try_write(hub, object, options, &mut changes) => joined,
             () = stop => refuse("the command was interrupted"),
         };
-        let Err(error) = joined else { return Ok(()) };
-        match changes.undo().await {
+        let Err(error) = joined else { return self.delete_replaced(replaced, options).await };
+        let mut undone = changes.undo().await.map_err(CommandError::from);
+        if ends_management && undone.is_ok() {
+            undone = self.restore_managed(hub).await;
+        }
+        match undone {
             Ok(()) => Err(error).with_context(|| format!("{} was not joined", self.name)),
             Err(second) => refuse(format!(
                 "{}; the join could not be undone: {}",
                 chain(&error),
-                second.chain()
+                chain(&second)
             )),
         }
+    }
+
+    async fn delete_replaced(&self, replaced: Option<Account>, options: Options) -> Result<()> {
+        let Some(account) = replaced else { return Ok(()) };
+        let Account { name, .. } = &account;
+        account.delete(&self.cluster).await.with_context(|| {
+            format!(
+                "{} has joined, but the hub's earlier account stays there, and needs `{}`",
+                self.name,
+                removal(name)
+            )
+        })?;
+        (options.report)(&format!("The hub's earlier account {name} is deleted."));
+        Ok(())
     }
 
     async fn try_write(
@@ -159,8 +211,12 @@ impl Join {
         options: Options,
         changes: &mut Changes,
     ) -> Result<()> {
-        let token = account::create(&self.cluster, options, changes).await?;
-        let credentials = Credentials { token, ..self.address.clone() };
+        let account = self.grant.account(hub).await?;
+        let created = account.create(&self.cluster, changes).await;
+        created.context("could not create the hub's account on the cluster")?;
+        let token = token::request(&self.cluster, &account, options, changes).await?;
+        let is_read_only = self.grant.is_read_only();
+        let credentials = Credentials { token, is_read_only, ..self.address.clone() };
         if options.timeout.is_some() {
             self.try_token(&credentials).await?;
         }
@@ -237,6 +293,7 @@ pub fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
         ("caBundle", ca.as_deref()),
         ("tlsServerName", tls_server_name.as_deref().map(str::as_bytes)),
         ("proxyURL", proxy_url.as_deref().map(str::as_bytes)),
+        (TOKEN_ACCESS, credentials.is_read_only.then_some(READ_ONLY.as_bytes())),
     ];
     let data: BTreeMap<&str, String> =
         fields.into_iter().filter_map(|(key, it)| Some((key, STANDARD.encode(it?)))).collect();

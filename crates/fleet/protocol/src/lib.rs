@@ -1,8 +1,9 @@
 //! The names and the messages that a hub shares with the commands that join and examine clusters.
 //!
-//! This file has the paths and the users. [`endpoint`] ties a cluster's credentials to its server, and
+//! This file has the paths and the users, and [`account`] the hub's accounts. [`endpoint`] ties a cluster's credentials to its server, and
 //! [`diagnosis`] has the measurements of `kogge doctor`. The agent's own messages are in `kogge_agent::link`.
 
+pub mod account;
 pub mod diagnosis;
 pub mod endpoint;
 

@@ -1,8 +1,11 @@
-//! `kogge approve`: lists and approves held deletions.
+//! `kogge approve`: lists and approves held deletions, or the [`acceptance`] of a read-only cluster.
+
+pub mod acceptance;
 
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
+use kogge_api::{fleet::Cluster, kind::CLUSTER, read};
 use kogge_model::{ObjectKey, command, object};
 use kogge_plan::{Hold, Request};
 use serde_json::json;
@@ -10,14 +13,15 @@ use serde_json::json;
 use super::{follow::warn_in_recovery, preview::DryRun};
 use crate::{kinds, kubeconfig::Target};
 
-/// List and approve the held deletions of a Cluster, a Kustomization or a Federation
+/// List and approve held deletions, or the first changes on a read-only cluster
 ///
 /// Many deletions at once wait for an approval: on a cluster, of objects that left Git, or of
-/// clusters that a Federation no longer lists. The command lists the changes on each cluster, and
+/// clusters that a Federation no longer lists. So do all changes on a read-only cluster that has
+/// given kogge the rights to write. The command lists the changes on each cluster, and
 /// then approves them without a question.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Object that holds the deletions: cluster/eu-1, kustomization/app, federation/prod
+    /// Object that waits for the approval: cluster/eu-1, kustomization/app, federation/prod
     #[arg(value_name = "KIND/NAME")]
     object: String,
     /// Name of the object, if the first argument is only its kind
@@ -39,6 +43,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         kinds::named_object(&hub, &args.object, args.name.as_deref(), namespace).await?;
     let key = ObjectKey::of(&found);
     let ObjectKey { namespace, name, .. } = &key;
+    let cluster = read::<Cluster>(&found).ok().filter(|_| CLUSTER.matches(&key));
+    if let Some(cluster) = cluster.filter(|it| it.spec.is_read_only()) {
+        return acceptance::run(&hub, &cluster, &args.dry_run, out).await;
+    }
     let holds = Hold::all_of(&found);
     let Some(hold) = holds.iter().find(|it| matches!(it.subject, "deletions" | "removal")) else {
         match holds.first().map(|it| it.subject) {

@@ -1,6 +1,8 @@
 //! `kogge unjoin`: removes a cluster from the fleet, and leaves its workloads there.
 
-use std::io::Write;
+mod read_only;
+
+use std::{io::Write, path::PathBuf};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use kogge_agent::Namespaces;
@@ -24,7 +26,8 @@ use crate::{
 /// Remove a cluster from the fleet. Its workloads keep running
 ///
 /// Deletes the Cluster object on the hub, and kogge's labels, account and roles on the cluster.
-/// The cluster's workloads are not deleted, and the hub no longer updates them.
+/// The cluster's workloads are not deleted, and the hub no longer updates them. On a read-only
+/// cluster, the account goes only with --cluster-kubeconfig, or by the printed command.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Name of the cluster in the fleet
@@ -32,6 +35,12 @@ pub struct Args {
     /// Remove the cluster even if it cannot be reached; kogge's labels then stay on it
     #[arg(long)]
     force: bool,
+    /// Kubeconfig of a read-only cluster, with the rights of cluster-admin, to delete the hub's account
+    #[arg(long, value_name = "FILE")]
+    cluster_kubeconfig: Option<PathBuf>,
+    /// Context in the cluster's kubeconfig [default: the current one]
+    #[arg(long, value_name = "CONTEXT", requires = "cluster_kubeconfig")]
+    cluster_context: Option<String>,
     /// Check the request, but change nothing
     #[arg(long)]
     dry_run: bool,
@@ -53,6 +62,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         .with_context(|| format!("could not read cluster {name} from the hub"))?;
     // `connect` reports a Cluster that cannot be read, so that --force can remove it.
     let typed: Cluster = read(&cluster).unwrap_or_default();
+    if typed.spec.is_read_only() && typed.spec.sync_mode == SyncMode::Push {
+        return read_only::run(args, &hub, &typed, out).await;
+    }
+    ensure!(
+        args.cluster_kubeconfig.is_none(),
+        "--cluster-kubeconfig is only for a read-only cluster that the hub dials; leave it out"
+    );
     if args.dry_run {
         return Ok(writeln!(
             out,
@@ -64,7 +80,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;
         writeln!(out, "{name} left the fleet; its agent stops, its workloads keep running")?;
         writeln!(out, "To remove the agent's own account and roles, uninstall its chart")?;
-        if !find_condition(&typed.status.conditions, READY).is_some_and(Condition::is_true) {
+        let is_ready =
+            find_condition(&typed.status.conditions, READY).is_some_and(Condition::is_true);
+        if !is_ready && !typed.spec.is_read_only() {
             writeln!(
                 out,
                 "{name} is not ready, so its agent may go on repairing its objects until it reaches the hub; to end that now, uninstall the agent"

@@ -127,14 +127,14 @@ fn a_join_that_the_hub_cannot_use_is_undone() {
     let member = Member::start(dir, "eu");
     let hidden = proxy.entries(&member.api);
     // Only the command has the proxy.
-    let unreachable = || {
+    let unreachable = |flags: &[&str]| {
         let mut join = behind(join_with(&hub, dir, &hidden), &proxy.url());
         check(
-            join.arg("--timeout=3s"),
+            join.arg("--timeout=3s").args(flags),
             Some("eu was not joined: the cluster is not Ready after 3s"),
         );
     };
-    unreachable();
+    unreachable(&[]);
     check_undone(&hub, &member);
 
     // A cluster that is in the fleet keeps its address and its credentials.
@@ -145,8 +145,13 @@ fn a_join_that_the_hub_cannot_use_is_undone() {
     let stored =
         || hub.api.kubectl([&stored[..], &["-ojsonpath={.items[*]['spec','data']}"]].concat()).ok();
     let before = stored();
-    unreachable();
+    unreachable(&[]);
     assert_eq!(stored(), before);
+    // It also stays managed.
+    unreachable(&["--read-only"]);
+    assert_eq!(stored().replace(r#""access":"Managed","#, ""), before);
+    let bindings = member.api.get("clusterrolebindings -o name");
+    assert!(!bindings.contains("kogge-reader"), "{bindings}");
     hub.api.kubectl("wait cluster/eu --for=condition=Ready --timeout=60s").ok();
 }
 

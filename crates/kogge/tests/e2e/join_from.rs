@@ -104,6 +104,26 @@ fn dry_run_calls_no_repeated_cluster_or_name_a_member() {
 }
 
 #[test]
+fn new_clusters_join_read_only_and_members_keep_their_mode() {
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let [source, eu] = ["source", "eu"].map(|name| Member::start(hub.dir(), name));
+    let hub = &hub.api;
+    source.api.apply(secret("tools", &source));
+    check(hub, &source, "argocd", 0, &["tools joined"]);
+    source.api.apply(secret("eu", &eu));
+    let shown = ["eu would join", "it stays managed", "kind: ClusterRole\n", "- pods/log\n"];
+    check(hub, &source, "argocd --read-only --read-logs --dry-run", 0, &shown);
+    eu.api.lacks("namespace kogge-system");
+    check(hub, &source, "argocd --read-only", 0, &["eu joined"]);
+    assert_eq!(hub.get("clusters -o jsonpath={.items[*].spec.access}"), "ReadOnly");
+
+    eu.api.delete("namespace kogge-system");
+    hub.shows("get cluster eu -o jsonpath={.status.conditions[*].reason}", "CredentialsRefused");
+    check(hub, &source, "argocd", 1, &["to keep it read-only, add --read-only"]);
+    eu.api.lacks("clusterrolebinding kogge");
+}
+
+#[test]
 fn cluster_of_cluster_api_joins_once_its_control_plane_has_started() {
     let dir = tempfile::tempdir().unwrap();
     let Some(hub) = Hub::or_skip(&[]) else { return };

@@ -32,6 +32,7 @@ mod hub_alone;
 mod isolation;
 mod join;
 mod join_from;
+mod join_read_only;
 mod karmada;
 mod kubeconfigs;
 mod kustomizations;

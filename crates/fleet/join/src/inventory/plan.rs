@@ -18,7 +18,7 @@ use super::{
     copied::{self, Copied, JOINED_FROM},
     listed::Listed,
 };
-use crate::{Facts, Join, Options, check_version, cluster_id, clusters};
+use crate::{Facts, Grant, Join, Options, check_version, cluster_id, clusters};
 
 /// A second owner of the copied fields. So they stay when `kogge join NAME` or `kogge replace`
 /// applies the Cluster without them.
@@ -32,6 +32,8 @@ pub struct Settings {
     /// The keys of the labels with the region, the zone and the provider.
     pub location: [Option<String>; 3],
     pub allows_programs: bool,
+    /// The rights on new clusters. A member keeps its mode.
+    pub grant: Grant,
 }
 
 /// Plans the clusters of one list in turn.
@@ -102,7 +104,8 @@ impl<'a> Planner<'a> {
         let wanted = copied.object(&name, stored);
         let patch = copied::patch(stored, &wanted);
         let changes = member.map(|it| copied::changes(it, &patch)).unwrap_or_default();
-        let join = Join { name: name.clone(), cluster, address, take_over: false };
+        let grant = self.settings.grant;
+        let join = Join { name: name.clone(), cluster, address, take_over: false, grant };
         let join = match member {
             None => {
                 let location = copied.location.each_ref().map(Option::as_deref);
@@ -112,12 +115,24 @@ impl<'a> Planner<'a> {
                 Some((join, object))
             }
             Some(member) if refuses_token(member)? => {
+                require(
+                    !self.stays_managed(&name),
+                    "it is managed and needs new credentials; for those, leave out --read-only",
+                )?;
                 let object = join.check_replacement(self.hub, member).await?;
                 Some((join, object))
             }
             Some(_) => None,
         };
         Ok(Step { name, changes, is_repeated: false, join, update: Some(Update { patch, wanted }) })
+    }
+
+    /// Whether the run is for read-only clusters, and this one is a managed member.
+    pub fn stays_managed(&self, name: &str) -> bool {
+        let mut members = self.members.iter().filter_map(|it| read::<Cluster>(it).ok());
+        let is_managed = |it: &Cluster| !it.spec.id.is_empty() && !it.spec.is_read_only();
+        self.settings.grant.is_read_only()
+            && members.any(|it| it.metadata.name == name && is_managed(&it))
     }
 
     /// Remembers the cluster that a step adds, since a list may have a name or a cluster twice.

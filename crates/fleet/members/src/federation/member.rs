@@ -1,12 +1,16 @@
 //! Counts the managed objects of a leaving cluster, and cleans it up.
 
 use kogge_agent::link::ClusterState;
+use kogge_api::{condition, find_condition, fleet::Cluster, reason};
 use kogge_client::{Client, DeleteOptions, Error};
 use kogge_model::{
     Resource, object,
     well_known::{MANAGED_LABEL, RBAC_GROUP, SYSTEM_NAMESPACE},
 };
-use kogge_protocol::ACCOUNT;
+use kogge_protocol::{
+    ACCOUNT,
+    account::{reader, removal},
+};
 use kogge_state::writes::ignore_not_found;
 use serde_json::json;
 
@@ -67,6 +71,15 @@ pub async fn clean(member: &Client) -> Result<Option<String>, Error> {
         Err(error) if error.is_unauthorized() && kept.is_none() => Ok(None),
         deleted => ignore_not_found(deleted).map(|()| kept),
     }
+}
+
+/// The message for a read-only cluster that has left, since the hub may not clean it up.
+pub(super) fn account_stays(cluster: &Cluster, hub_id: &str) -> String {
+    let mode = find_condition(&cluster.status.conditions, condition::READ_ONLY);
+    let has_rights = mode.is_some_and(|it| it.reason == reason::CLUSTER_NOT_ACCEPTED);
+    let command = if has_rights { removal(ACCOUNT) } else { removal(&reader(hub_id)) };
+    let name = &cluster.metadata.name;
+    format!("{name} is read-only, so the hub's account stays; to delete it, run there: {command}")
 }
 
 struct Place {

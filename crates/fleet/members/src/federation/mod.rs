@@ -133,7 +133,8 @@ impl FederationController {
         }
         let now = (self.hub.now)();
         let emptied = *locks::lock(&self.emptied).entry(name.clone()).or_insert(now);
-        if has_no_managed_objects(cluster) {
+        // The labels on a read-only cluster may be those of another hub.
+        if has_no_managed_objects(cluster) || cluster.spec.is_read_only() {
             return Remaining::Nothing;
         }
         if cluster.spec.sync_mode == SyncMode::Pull {
@@ -192,7 +193,7 @@ impl FederationController {
                 self.hub.works.approve_deletions(&cluster);
                 self.reports.release_deletions(&cluster);
             }
-            Effect::Unjoin(name) => self.unjoin(&clusters, &seen.clusters[&name]).await?,
+            Effect::Unjoin(name) => self.unjoin(key, &seen.clusters[&name]).await?,
             Effect::RemoveApproval => {
                 let resource = FEDERATION.resource();
                 let gone = json!({"metadata": {"annotations": {APPROVE_REMOVAL: null}}});
@@ -213,12 +214,12 @@ impl FederationController {
 
     /// Deletes the Cluster, then the objects that `kogge join` created for it on the hub and on the
     /// cluster.
-    async fn unjoin(&self, clusters: &Resource, cluster: &Cluster) -> Result<(), Error> {
+    async fn unjoin(&self, federation: &ObjectKey, cluster: &Cluster) -> Result<(), Error> {
         let name = &cluster.metadata.name;
         let client = self.client(cluster).await;
         let options =
             DeleteOptions { uid: Some(cluster.metadata.uid.clone()), ..DeleteOptions::default() };
-        ignore_not_found(self.hub.client.delete(clusters, "", name, &options).await)?;
+        ignore_not_found(self.hub.client.delete(&CLUSTER.resource(), "", name, &options).await)?;
         // The hub notifies an agent that dials that its cluster has left, and the agent cleans up.
         if has_no_managed_objects(cluster) || cluster.spec.sync_mode == SyncMode::Pull {
             return Ok(());
@@ -227,6 +228,13 @@ impl FederationController {
         let secret = secret.filter(|it| it.name == format!("cluster-{name}"));
         if let Some(it) = secret.filter(|it| it.namespace == SYSTEM_NAMESPACE) {
             self.hub.delete(&Resource::secrets(), &it.namespace, &it.name).await?;
+        }
+        if cluster.spec.is_read_only() {
+            let message = member::account_stays(cluster, self.hub.works.store_id());
+            if let Some(object) = self.hub.cache.value(federation) {
+                self.hub.events.record(Event::about(&object, true, "AccountStays", message));
+            }
+            return Ok(());
         }
         let cleaned = match client {
             Ok(client) => member::clean(&client).await.map_err(|it| it.chain()),

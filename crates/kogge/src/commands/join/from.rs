@@ -5,11 +5,12 @@ use std::{io::Write, path::PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use kogge_client::{Client, kubeconfig_files::Loaded};
 use kogge_join::{
-    Options,
+    Grant, Options,
     inventory::{Listed, Planner, Settings, Step, argocd, cluster_api, is_copied},
 };
 use kogge_model::{Selector, chain, names, terminal::printable, text};
 
+use super::rights;
 use crate::{flags, stop::Stop};
 
 const INTERRUPTED: &str = "the command was interrupted; run it again for the other clusters";
@@ -61,9 +62,14 @@ pub struct Flags {
     /// Run the credential plugins that the tool's Secrets name on this machine, also in a dry run
     #[arg(long)]
     allow_exec: bool,
-    /// Show and check the clusters, but change nothing
-    #[arg(long)]
-    dry_run: bool,
+}
+
+/// The settings that a join of one cluster has too.
+#[derive(Clone, Copy)]
+pub struct Common {
+    pub options: Options,
+    pub grant: Grant,
+    pub is_dry_run: bool,
 }
 
 fn copied_key(key: &str) -> Result<String, String> {
@@ -76,11 +82,12 @@ fn copied_key(key: &str) -> Result<String, String> {
 pub async fn run(
     flags: &Flags,
     hub: &Client,
-    options: Options,
+    common: Common,
     out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
+    let Common { options, grant, is_dry_run } = common;
     let all = list(flags).await?;
-    let mut planner = Planner::new(hub, settings(flags)).await?;
+    let mut planner = Planner::new(hub, settings(flags, grant)).await?;
     let mut stop = Stop::listen()?;
     let mut failed = Vec::new();
     let mut has_joined = false;
@@ -91,7 +98,7 @@ pub async fn run(
             () = stop.requested() => bail!(INTERRUPTED),
         };
         let mut is_stopped = false;
-        if let (Ok(planned), false) = (&step, flags.dry_run) {
+        if let (Ok(planned), false) = (&step, is_dry_run) {
             let stopped = async {
                 stop.requested().await;
                 is_stopped = true;
@@ -102,8 +109,11 @@ pub async fn run(
         match step {
             Ok(step) => {
                 planner.record(&step);
-                has_joined |= step.joins() && !flags.dry_run;
-                writeln!(out, "  {}", outcome(&step, flags.dry_run))?;
+                has_joined |= step.joins() && !is_dry_run;
+                writeln!(out, "  {}", outcome(&step, is_dry_run))?;
+                if planner.stays_managed(&step.name) {
+                    writeln!(out, "  it stays managed, since --read-only is for new clusters")?;
+                }
             }
             Err(error) => {
                 writeln!(out, "  left out: {}", printable(&chain(&error)))?;
@@ -111,6 +121,10 @@ pub async fn run(
             }
         }
         ensure!(!is_stopped, INTERRUPTED);
+    }
+    if is_dry_run && grant.is_read_only() {
+        writeln!(out, "\nEach new cluster would get these objects:")?;
+        rights::print(grant, hub, out).await?;
     }
     let total = text::count(all.len(), "cluster");
     ensure!(failed.is_empty(), "left out {} of {total}: {}", failed.len(), failed.join(", "));
@@ -146,13 +160,14 @@ async fn list(flags: &Flags) -> anyhow::Result<Vec<Listed>> {
     Ok(all)
 }
 
-fn settings(flags: &Flags) -> Settings {
+fn settings(flags: &Flags, grant: Grant) -> Settings {
     let usual_labels = (flags.from == Some(Tool::ClusterApi)).then(Vec::new);
     Settings {
         names: flags.cluster.iter().cloned().collect(),
         labels: flags.copy_labels.clone().or(usual_labels),
         location: [&flags.region_label, &flags.zone_label, &flags.provider_label].map(Clone::clone),
         allows_programs: flags.allow_exec,
+        grant,
     }
 }
 

@@ -1,12 +1,14 @@
 //! `kogge join`: adds a cluster to the fleet. The crate `join` has the steps.
 
 mod from;
+mod rights;
 
 use std::{io::Write, path::PathBuf, time::Duration};
 
-use kogge_join::{Join, Options, connect};
+use kogge_join::{Grant, Join, Options, connect};
 use kogge_model::{command, duration::parse_flag, well_known::CLUSTER_ADMINS};
 
+use super::approve::acceptance;
 use crate::{clock, flags, kubeconfig::Target, stop::Stop};
 
 /// The properties by which policies select a cluster.
@@ -43,9 +45,11 @@ pub struct Args {
     cluster_context: Option<String>,
     #[command(flatten)]
     facts: Facts,
+    #[command(flatten)]
+    rights: rights::Flags,
     /// Take over the cluster from a hub that no longer exists. This hub's policies decide which of
     /// that hub's objects stay
-    #[arg(long)]
+    #[arg(long, conflicts_with = "read_only")]
     take_over: bool,
     /// Undo the join if the cluster is not Ready after this time
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_flag)]
@@ -53,6 +57,10 @@ pub struct Args {
     /// Neither try the hub's token nor wait until the cluster is Ready
     #[arg(long, conflicts_with = "timeout")]
     no_wait: bool,
+    /// Run the checks, print the objects that the join would create on the cluster, and change
+    /// nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
@@ -62,17 +70,22 @@ pub struct Args {
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = args.target.client().await?;
     let options = options((!args.no_wait).then_some(args.timeout));
+    let grant = args.rights.grant();
     let (Some(name), Some(kubeconfig)) = (&args.name, &args.cluster_kubeconfig) else {
-        if from::run(&args.listed, &hub, options, out).await? {
-            advise_on_rights("each new cluster");
+        let common = from::Common { options, grant, is_dry_run: args.dry_run };
+        if from::run(&args.listed, &hub, common, out).await? {
+            advise_on_rights(grant, "each new cluster");
         }
         return Ok(());
     };
     let (cluster, address) = connect(kubeconfig, args.cluster_context.as_deref()).await?;
-    let join = Join { name: name.clone(), cluster, address, take_over: args.take_over };
+    let join = Join { name: name.clone(), cluster, address, take_over: args.take_over, grant };
     let Facts { region, zone, provider, labels } = &args.facts;
     let location = [region, zone, provider].map(Option::as_deref);
     let object = join.check(&hub, kogge_join::Facts { labels, location }).await?;
+    if args.dry_run {
+        return rights::preview(&join, &hub, options, out).await;
+    }
     let mut stop = Stop::listen()?;
     join.write(&hub, &object, options, stop.requested()).await?;
     writeln!(out, "{name} joined the fleet")?;
@@ -80,11 +93,17 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         let follow = command!("kubectl get cluster {} --watch", name);
         eprintln!("The hub may not reach the cluster yet. To follow that, run: {follow}");
     }
-    advise_on_rights("the cluster");
+    advise_on_rights(grant, "the cluster");
+    if !grant.is_read_only() && object["spec"].get("access").is_some() {
+        acceptance::offer(&hub, name, out).await?;
+    }
     Ok(())
 }
 
-fn advise_on_rights(place: &str) {
+fn advise_on_rights(grant: Grant, place: &str) {
+    if let Grant::ReadOnly(role) = grant {
+        return eprintln!("The hub can only read {place}, {}.", rights::extent(role));
+    }
     let bind = command!(
         "kubectl create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={}",
         CLUSTER_ADMINS

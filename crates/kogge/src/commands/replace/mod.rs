@@ -16,7 +16,7 @@ use kogge_api::{
     kind::{CLUSTER, FEDERATION},
     read,
 };
-use kogge_join::{Join, connect};
+use kogge_join::{Grant, Join, connect};
 use kogge_model::{command, object::text, well_known::CLUSTER_ADMINS};
 use serde_json::{Value, json};
 
@@ -68,9 +68,15 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     selection::check_clusters(&hub.client, std::slice::from_ref(name)).await?;
     let stored = hub.client.get(&CLUSTER.resource(), "", name).await?;
     let lost: Cluster = read(&stored)?;
+    ensure!(
+        !lost.spec.is_read_only(),
+        "{name} is read-only, so kogge has no workloads or data to put on a new cluster; run {}, \
+         and join the new one",
+        command!("kogge unjoin {}", name)
+    );
     let (cluster, address) =
         connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
-    let join = Join { name: name.clone(), cluster, address, take_over: false };
+    let join = Join { name: name.clone(), cluster, address, take_over: false, grant: Grant::Admin };
     let successor = join.check_replacement(&hub.client, &stored).await?;
     let id = text(&successor, "/spec/id");
     // Any other attempt is another restore, maybe of an old backup.

@@ -9,9 +9,9 @@ use kogge_api::{
 };
 use kogge_client::{
     Client, Credentials,
-    command_error::{CommandError, Context as _, Result},
+    command_error::{CommandError, Context as _, Result, refuse},
 };
-use kogge_join::{Facts, Join, Options};
+use kogge_join::{Facts, Grant, Join, Options};
 use kogge_model::{
     command,
     object::{self, is_ready},
@@ -48,11 +48,22 @@ impl Cluster {
         stored: Option<&Value>,
     ) -> Result<Self> {
         let name = object::name(original).to_owned();
+        if stored.map(spec).transpose()?.is_some_and(|it| it.is_read_only()) {
+            return refuse(format!(
+                "{name} is read-only, so kogge could not run its workloads; first run: {}",
+                command!("kogge unjoin {}", name)
+            ));
+        }
         let joined = joined(stored)?.and(stored);
         let mut joining = None;
         if let Some(address) = address.filter(|_| joined.is_none()) {
-            let join =
-                Join { name: name.clone(), cluster: client.clone(), address, take_over: false };
+            let join = Join {
+                name: name.clone(),
+                cluster: client.clone(),
+                address,
+                take_over: false,
+                grant: Grant::Admin,
+            };
             let object = join.check(hub, Facts::default()).await?;
             joining = Some((join, object));
         }

@@ -24,6 +24,13 @@ standby: auto
 # dead, even without an agent. Default: the endpoints of the Service default/kubernetes.
 apiAdvertise: []
 
+# The agent gets a role that can only read, and writes just its own Lease and Secret. With
+# `gossip.service`, it has no standby. docs/guide/read-only.md has the details.
+readOnly: false
+# These add all Secrets, and the logs of pods, to that role.
+readSecrets: false
+readLogs: false
+
 rbac:
   # false if you bind your own roles to the ServiceAccount.
   create: true

@@ -2,7 +2,9 @@
 //!
 //! The tunnel is HTTP/2 with reversed roles: the side that dialled [`serve`]s. Each CONNECT stream
 //! carries one HTTP/1.1 connection, so upgrades work as on a socket. The serving side adds its own
-//! credentials, which never leave it.
+//! credentials, which never leave it. [`only_reads`] is the filter for a read-only cluster.
+
+mod reads;
 
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
@@ -19,6 +21,7 @@ use hyper::{
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use serde_json::json;
 
+pub use self::reads::only_reads;
 use crate::{
     client::{Client, JSON},
     dial::{self, Dial, Stream},
@@ -46,8 +49,8 @@ const MAX_BODY: usize = 3 << 20;
 /// Each group of the user is a header.
 const MAX_HEADERS: usize = 2000;
 
-/// Decides whether a request may leave the tunnel.
-pub type Filter = fn(&Request<Bytes>) -> bool;
+/// Returns the reason why a request may not leave the tunnel. It may narrow one that passes.
+pub type Filter = Arc<dyn Fn(&mut Request<Bytes>) -> Result<(), &'static str> + Send + Sync>;
 
 /// Upgrades a request to `path` of a server to a tunnel.
 pub async fn open(server: &Client, path: &str) -> Result<Upgraded, Error> {
@@ -64,7 +67,7 @@ pub async fn open(server: &Client, path: &str) -> Result<Upgraded, Error> {
 /// Forwards the requests of a tunnel to a cluster, until the tunnel closes.
 pub async fn serve(tunnel: Upgraded, cluster: Client, filter: Filter) -> hyper::Result<()> {
     let accept = service_fn(move |request: Request<Incoming>| {
-        tokio::spawn(serve_stream(upgrade::on(request), cluster.clone(), filter));
+        tokio::spawn(serve_stream(upgrade::on(request), cluster.clone(), filter.clone()));
         std::future::ready(Ok::<_, Infallible>(Response::new(Empty::<Bytes>::new())))
     });
     http2::Builder::new(TokioExecutor::new())
@@ -84,6 +87,7 @@ pub async fn serve(tunnel: Upgraded, cluster: Client, filter: Filter) -> hyper::
 async fn serve_stream(stream: OnUpgrade, cluster: Client, filter: Filter) -> hyper::Result<()> {
     let answer = service_fn(|request| {
         let cluster = cluster.clone();
+        let filter = filter.clone();
         async move { Ok::<_, Infallible>(answer(request, &cluster, filter).await) }
     });
     let stream = stream.await?;
@@ -101,12 +105,12 @@ async fn answer(
 ) -> Response<ResponseBody> {
     let caller = upgrade::on(&mut request);
     let (parts, body) = request.into_parts();
-    let request = match Limited::new(body, MAX_BODY).collect().await {
+    let mut request = match Limited::new(body, MAX_BODY).collect().await {
         Ok(body) => Request::from_parts(parts, body.to_bytes()),
         Err(error) => return failure(StatusCode::BAD_REQUEST, &error.to_string()),
     };
-    if !filter(&request) {
-        return failure(StatusCode::FORBIDDEN, "the agent forwards this request only for a user");
+    if let Err(why) = filter(&mut request) {
+        return failure(StatusCode::FORBIDDEN, why);
     }
     match cluster.forward(request).await {
         Ok(mut response) => {

@@ -38,6 +38,9 @@ pub struct Identity {
     pub key: String,
     pub issued: Timestamp,
     pub expires: Timestamp,
+    /// The mode of the agent's last start, for `kogge doctor`. Only the agent's flag decides it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_read_only: bool,
 }
 
 impl fmt::Debug for Identity {

@@ -59,10 +59,12 @@ impl fmt::Display for Right {
     }
 }
 
-/// Returns the rights of [`NEEDED`] that the cluster denies to the client's user.
+/// Returns the rights of [`NEEDED`] that the cluster denies to the client's user. A read-only client
+/// keeps no inventory.
 pub async fn denied(client: &Client) -> Result<Vec<Right>, Error> {
     let mut denied = Vec::new();
-    for right in NEEDED {
+    let is_needed = |it: &Right| !client.is_read_only() || it.namespace != SYSTEM_NAMESPACE;
+    for right in NEEDED.into_iter().filter(is_needed) {
         let Right { verb, resource, namespace, name } = right;
         if !client.can_i(Access { verb, group: "", resource, namespace, name }).await? {
             denied.push(right);

@@ -85,6 +85,9 @@ pub struct Introduction {
     pub zone: Option<String>,
     pub provider: Option<String>,
     pub labels: BTreeMap<String, String>,
+    /// The agent runs with `--read-only`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_read_only: bool,
 }
 
 /// Writes the given parts of a location into a new Cluster.

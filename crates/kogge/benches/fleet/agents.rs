@@ -95,7 +95,7 @@ impl Agents {
         for (link, tasks) in self.running.values_mut() {
             let link = link.clone();
             let cluster = cluster.clone();
-            tasks.spawn(async move { link.serve_tunnel(&cluster).await });
+            tasks.spawn(async move { link.serve_tunnel(&cluster, None).await });
         }
     }
 
@@ -109,6 +109,7 @@ impl Agents {
             uri: format!("kogge://{}/cluster/{name}", self.hub_id),
         };
         Ok(Identity {
+            is_read_only: false,
             other_hubs: Vec::new(),
             name: name.to_owned(),
             cluster_id: name.to_owned(),

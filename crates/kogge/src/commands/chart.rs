@@ -47,7 +47,7 @@ const AGENT: &[(&str, &str)] = embed!("kogge-agent":
     "Chart.yaml", "values.yaml", "values.schema.json",
     "templates/_helpers.tpl", "templates/NOTES.txt", "templates/deployment.yaml",
     "templates/monitoring.yaml", "templates/rbac.yaml", "templates/service.yaml",
-    "templates/token.yaml", "templates/volume.yaml"
+    "templates/token.yaml", "templates/volume.yaml", "templates/_read-only.tpl"
 );
 
 pub fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {

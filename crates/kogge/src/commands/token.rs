@@ -12,6 +12,11 @@ use std::{
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_api::{
+    condition::READ_ONLY,
+    fleet::{ClusterAccess, TOKEN_ACCESS},
+    kind::CLUSTER,
+};
 use kogge_apiserver::pki;
 use kogge_client::{Apply, Client, DeleteOptions};
 use kogge_model::{
@@ -72,6 +77,9 @@ struct Create {
     /// Let the agent choose labels, region, zone and provider, and so the Secrets that it receives
     #[arg(long, conflicts_with_all = ["labels", "region", "zone", "provider"])]
     any_labels: bool,
+    /// Let the cluster join read-only. kogge then changes nothing there
+    #[arg(long)]
+    read_only: bool,
 }
 
 impl Create {
@@ -106,6 +114,9 @@ async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> 
     }
     let authority = hub.raw(AUTHORITY_PATH).await.context("this server does not accept agents")?;
     let pin = pki::key_id(&authority)?;
+    if let Some(cluster) = args.cluster.as_deref().filter(|_| args.read_only) {
+        check_read_only(hub, cluster).await?;
+    }
     let (id, secret) = random();
     let expires = clock::now().checked_add(args.ttl).context("--ttl is too long")?;
     let options = Apply { manager: "kogge-token", force: true, dry_run: false };
@@ -116,9 +127,17 @@ async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> 
     if let Some(facts) = args.facts() {
         object["data"][TOKEN_FACTS] = STANDARD.encode(facts.to_string()).into();
     }
+    if args.read_only {
+        object["data"][TOKEN_ACCESS] = STANDARD.encode(READ_ONLY).into();
+    }
     hub.create(&Resource::secrets(), &object).await.context(failed)?;
     let token = format!("{id}.{secret}.{pin}");
-    let commands = Commands { url, token: &token, cluster: args.cluster.as_deref() };
+    let commands = Commands {
+        url,
+        token: &token,
+        cluster: args.cluster.as_deref(),
+        is_read_only: args.read_only,
+    };
     let text = match (args.helm, stdout().is_terminal()) {
         (true, _) => commands.helm(),
         (false, true) => commands.all(),
@@ -128,18 +147,32 @@ async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> 
     Ok(())
 }
 
+/// Fails for a member that cannot become read-only, since it has workloads of the fleet.
+async fn check_read_only(hub: &Client, name: &str) -> anyhow::Result<()> {
+    let clusters = CLUSTER.resource();
+    if hub.get(&clusters, "", name).await.is_err() {
+        return Ok(());
+    }
+    let cluster = json!({"apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
+        "metadata": {"name": name}, "spec": {"access": ClusterAccess::ReadOnly}});
+    let dry_run = Apply { manager: "kogge-token", force: true, dry_run: true };
+    let checked = hub.apply(&clusters, &cluster, dry_run).await;
+    checked.map(drop).with_context(|| format!("{name} cannot become read-only"))
+}
+
 /// Formats the commands that join a cluster with a new token.
 struct Commands<'a> {
     url: &'a str,
     token: &'a str,
     cluster: Option<&'a str>,
+    is_read_only: bool,
 }
 
 impl Commands<'_> {
     /// Returns one line, for scripts.
     fn plain(&self) -> String {
         let Self { url, token, .. } = self;
-        format!("{}\n", command!("kogge agent --hub {} --token {}{}", url, token, self.name()))
+        format!("{}\n", command!("kogge agent --hub {} --token {}{}", url, token, self.flags()))
     }
 
     /// Returns one line for a shell. The chart refuses the placeholder of a missing name.
@@ -148,11 +181,12 @@ impl Commands<'_> {
         let [hub, name] = values.map(|(key, value)| format!("{key}={value}"));
         let line = command!(
             "helm install kogge-agent \"$(kogge chart agent)\" --namespace {} \
-             --create-namespace --set-literal {} --set-literal {} --set-literal token={}",
+             --create-namespace --set-literal {} --set-literal {} --set-literal token={}{}",
             SYSTEM_NAMESPACE,
             hub,
             name,
-            self.token
+            self.token,
+            if self.is_read_only { command!(" --set readOnly=true") } else { Line::default() }
         );
         format!("{line}\n")
     }
@@ -163,14 +197,15 @@ impl Commands<'_> {
             "Run this on a machine that reaches the cluster:\n\n  {}\n\n\
              This does the same, but the token shows up in the process list:\n\n  {}\n\
              Or install the agent in the cluster, and add --set image.repository=YOUR_IMAGE:\n\n  {}",
-            command!("echo {} | kogge agent --hub {} --token-file -{}", token, url, self.name()),
+            command!("echo {} | kogge agent --hub {} --token-file -{}", token, url, self.flags()),
             self.plain(),
             self.helm()
         )
     }
 
-    fn name(&self) -> Line {
-        self.cluster.map(|it| command!(" --name {}", it)).unwrap_or_default()
+    fn flags(&self) -> Line {
+        let name = self.cluster.map(|it| command!(" --name {}", it));
+        name.into_iter().chain(self.is_read_only.then(|| command!(" --read-only"))).collect()
     }
 }
 
@@ -249,7 +284,12 @@ mod tests {
 
     #[test]
     fn command_that_hides_the_token_comes_first() {
-        let commands = Commands { url: "https://hub", token: "a.b.c", cluster: Some("eu") };
+        let commands = Commands {
+            url: "https://hub",
+            token: "a.b.c",
+            cluster: Some("eu"),
+            is_read_only: false,
+        };
         let all = commands.all();
         assert!(all.ends_with(&commands.helm()), "{all}");
         let lines = all.lines().map(str::trim).filter(|it| it.contains("kogge agent"));
@@ -260,8 +300,24 @@ mod tests {
     }
 
     #[test]
+    fn each_command_of_a_read_only_token_has_the_switch() {
+        let all =
+            Commands { url: "https://hub", token: "a.b.c", cluster: None, is_read_only: true }
+                .all();
+        let ends =
+            all.lines().filter(|it| it.contains("a.b.c")).filter_map(|it| it.rsplit(' ').next());
+        assert_eq!(ends.collect::<Vec<_>>(), ["--read-only", "--read-only", "readOnly=true"]);
+    }
+
+    #[test]
     fn helm_command_quotes_the_address() {
-        let line = Commands { url: "https://[::1]:6443", token: "a.b.c", cluster: None }.helm();
+        let line = Commands {
+            url: "https://[::1]:6443",
+            token: "a.b.c",
+            cluster: None,
+            is_read_only: false,
+        }
+        .helm();
         let values = "'hub=https://[::1]:6443' --set-literal cluster.name=NAME";
         assert!(line.contains(values), "{line}");
     }

@@ -31,7 +31,9 @@ app.kubernetes.io/part-of: kogge
 {{- $value := dig "standby" "auto" .Values.AsMap | toString -}}
 {{- $hasVolume := or .Values.persistence.enabled .Values.persistence.existingClaim -}}
 {{- if and (eq $value "true") $hasVolume }}{{ fail "two agents cannot share a volume; set standby or persistence, not both" }}{{ end -}}
-{{- if or (eq $value "true") (and (eq $value "auto") (not $hasVolume) .Values.rbac.create) }}true{{ end -}}
+{{- $needsLabel := and .Values.readOnly .Values.gossip.service.enabled -}}
+{{- if and (eq $value "true") $needsLabel }}{{ fail "a read-only leader cannot label its pod for the gossip Service; set standby or gossip.service.enabled, not both" }}{{ end -}}
+{{- if or (eq $value "true") (and (eq $value "auto") (not $hasVolume) (not $needsLabel) .Values.rbac.create) }}true{{ end -}}
 {{- end }}
 
 {{/* Renders "true" if the pods use a Lease. A single pod needs it too: its successor may start while it still runs. */}}

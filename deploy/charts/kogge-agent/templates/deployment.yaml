@@ -59,6 +59,10 @@ spec:
             - --name={{ required "cluster.name is missing" .Values.cluster.name }}
             - --identity-secret={{ .Release.Namespace }}/{{ $name }}-identity
             - --pod={{ .Release.Namespace }}/$(POD_NAME)
+            {{- if .Values.readOnly }}
+            {{- if .Values.nodeProvider }}{{ fail "a read-only agent adds and removes no nodes; set readOnly or nodeProvider, not both" }}{{ end }}
+            - --read-only
+            {{- end }}
             {{- if $lease }}
             - --lease={{ .Release.Namespace }}/{{ $name }}
             {{- end }}

@@ -14,7 +14,11 @@ metadata:
 automountServiceAccountToken: false
 {{- if $rbac.create }}
 ---
+{{- if .Values.readOnly }}
+# All that the agent and the hub may read.
+{{- else }}
 # The agent's own work. It is the same however narrow the role {{ $name }}-apply is.
+{{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -22,6 +26,9 @@ metadata:
   labels:
     {{- include "kogge-agent.labels" $ | nindent 4 }}
 rules:
+  {{- if .Values.readOnly }}
+  {{- include "kogge-agent.readRules" . | nindent 2 }}
+  {{- else }}
   # Health, version and served kinds.
   - nonResourceURLs: [/readyz, /version, /api, /api/*, /apis, /apis/*]
     verbs: [get]
@@ -136,6 +143,7 @@ rules:
     resources: [nodes]
     verbs: [delete]
   {{- end }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -151,6 +159,7 @@ subjects:
   - kind: ServiceAccount
     name: {{ $name }}
     namespace: {{ $.Release.Namespace | quote }}
+{{- if not .Values.readOnly }}
 ---
 # The objects that the hub places here. Server-side apply needs create and patch, and Helm update.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -212,6 +221,7 @@ subjects:
   - kind: ServiceAccount
     name: {{ $name }}
     namespace: {{ $.Release.Namespace | quote }}
+{{- end }}
 {{- end }}
 ---
 # The Secret with the agent's identity, and the election of the leader.

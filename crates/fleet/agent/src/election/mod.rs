@@ -63,7 +63,7 @@ pub struct Leadership {
     renewal: JoinSet<()>,
 }
 
-fn leases() -> Resource {
+pub fn leases() -> Resource {
     Resource::new("coordination.k8s.io", "v1", "Lease", "leases", true)
 }
 

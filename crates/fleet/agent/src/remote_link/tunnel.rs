@@ -1,13 +1,13 @@
 //! Keeps a tunnel open through which the hub reaches the cluster's API.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Method, Request};
 use kogge_client::{
     Client,
     forward::{AS_AGENT, IMPERSONATE_USER},
-    tunnel,
+    tunnel::{self, Filter},
 };
 use kogge_model::{backoff::Backoff, chain};
 use tokio::time::{Instant, sleep, timeout};
@@ -48,12 +48,14 @@ impl RemoteLink {
     }
 
     /// Forwards the hub's requests to the cluster whenever the hub is connected. Never returns.
-    pub async fn serve_tunnel(&self, cluster: &Client) {
+    /// A read-only agent keeps the Secret with the name `own_secret` to itself.
+    pub async fn serve_tunnel(&self, cluster: &Client, own_secret: Option<&str>) {
+        let filter = filter(cluster.is_read_only(), own_secret.map(str::to_owned));
         let mut contact = self.contact();
         let mut backoff = RETRY;
         while contact.wait_for(|it| *it == Some(HubContact::Connected)).await.is_ok() {
             let opened = Instant::now();
-            if let Err(why) = self.serve_one_tunnel(cluster).await {
+            if let Err(why) = self.serve_one_tunnel(cluster, filter.clone()).await {
                 tracing::debug!(error = why, "the tunnel to the hub is closed");
             }
             if opened.elapsed() > RETRY.longest {
@@ -63,13 +65,22 @@ impl RemoteLink {
         }
     }
 
-    async fn serve_one_tunnel(&self, cluster: &Client) -> Result<(), String> {
+    async fn serve_one_tunnel(&self, cluster: &Client, filter: Filter) -> Result<(), String> {
         let hub = self.inner.client.borrow().clone();
         let path = tunnel_path(&self.inner.cluster);
         let opened = timeout(REQUEST_TIMEOUT, tunnel::open(&hub, &path)).await;
         let opened = opened.map_err(|it| chain(&it))?.map_err(|it| it.chain())?;
-        tunnel::serve(opened, cluster.clone(), is_allowed).await.map_err(|it| chain(&it))
+        tunnel::serve(opened, cluster.clone(), filter).await.map_err(|it| chain(&it))
     }
+}
+
+fn filter(is_read_only: bool, own_secret: Option<String>) -> Filter {
+    Arc::new(move |request| {
+        if is_read_only {
+            tunnel::only_reads(request, own_secret.as_deref())?;
+        }
+        is_allowed(request).then_some(()).ok_or("the agent forwards this request only for a user")
+    })
 }
 
 /// Allows requests that impersonate a user or ask for the agent's rights, reads of the fleet view,
@@ -117,6 +128,16 @@ mod tests {
         check("GET", "/api/v1/namespaces/shop/pods/web%2Flog", "", false);
         check("DELETE", "/api/v1/nodes/a", "", false);
         check("DELETE", "/api/v1/nodes/a", "ann", true);
+    }
+
+    #[test]
+    fn read_only_agent_lends_the_hub_none_of_its_writes() {
+        let passes = |is_read_only, method: &str| {
+            let request = Request::builder().method(method).uri("/api/v1/namespaces/a/secrets/b");
+            let mut request = request.header(AS_AGENT, "true").body(Bytes::new()).unwrap();
+            filter(is_read_only, None)(&mut request).is_ok()
+        };
+        assert!(passes(false, "PATCH") && passes(true, "GET") && !passes(true, "PATCH"));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
+use kogge_api::{condition::READ_ONLY, fleet::TOKEN_ACCESS};
 use kogge_apiserver::{
     User,
     authn::{TokenAuthenticator, constant_time_eq},
@@ -28,6 +29,8 @@ pub struct Bootstrap {
     pub cluster: Option<String>,
     /// See [`TOKEN_FACTS`].
     pub facts: Option<Box<Introduction>>,
+    /// A cluster that joins with it is read-only.
+    pub is_read_only: bool,
     /// The certificate request that used it. See [`USED_BY`].
     pub used_by: Option<String>,
     pub resource_version: String,
@@ -61,6 +64,7 @@ impl Bootstrap {
             expires,
             cluster: text("cluster").filter(|it| !it.is_empty()),
             facts: facts.transpose().ok()?,
+            is_read_only: text(TOKEN_ACCESS).as_deref() == Some(READ_ONLY),
             used_by: used_by.map(str::to_owned),
             resource_version: object::text(secret, "/metadata/resourceVersion").to_owned(),
         })

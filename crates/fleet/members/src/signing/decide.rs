@@ -203,7 +203,7 @@ fn registration(seen: &Observed, token: &Bootstrap) -> Result<Option<Effect>, St
             }
             let version = &it.metadata.resource_version;
             Ok(Some(Effect::AdoptCluster(json!({
-                "metadata": {"resourceVersion": version}, "spec": {"id": id, "syncMode": "Pull"},
+                "metadata": {"resourceVersion": version}, "spec": facts::spec(token, agent),
             }))))
         }
         Some(it) if it.spec.id != *id => Err(format!(

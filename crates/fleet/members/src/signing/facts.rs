@@ -3,7 +3,7 @@
 //! Policies select clusters by them, and send Secrets there. So the token sets them, not the agent.
 
 use kogge_agent::remote_link::Facts;
-use kogge_api::fleet::Cluster;
+use kogge_api::fleet::{Cluster, ClusterAccess};
 use kogge_protocol::{Introduction, set_location};
 use kogge_state::adopt::facts_of;
 use kogge_view::CLUSTER_API_VERSION;
@@ -16,10 +16,20 @@ pub(super) fn new_cluster(token: &Bootstrap, agent: &Introduction) -> Value {
     let mut cluster = json!({
         "apiVersion": CLUSTER_API_VERSION, "kind": "Cluster",
         "metadata": {"name": agent.name, "labels": facts.labels},
-        "spec": {"id": agent.id, "syncMode": "Pull"},
+        "spec": spec(token, agent),
     });
     set_location(&mut cluster, [&facts.region, &facts.zone, &facts.provider].map(Option::as_deref));
     cluster
+}
+
+/// The spec of a cluster that joins, without its location. Unlike a label, the agent may choose to be
+/// read-only, since it then gets less.
+pub(super) fn spec(token: &Bootstrap, agent: &Introduction) -> Value {
+    let mut spec = json!({"id": agent.id, "syncMode": "Pull"});
+    if token.is_read_only || agent.is_read_only {
+        spec["access"] = json!(ClusterAccess::ReadOnly);
+    }
+    spec
 }
 
 /// The warning for a new cluster whose agent has asked for more than its token has. It quotes no

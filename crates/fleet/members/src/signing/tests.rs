@@ -102,6 +102,23 @@ fn valid_token_admits_a_cluster_once() {
 }
 
 #[test]
+fn token_or_agent_makes_a_new_or_listed_cluster_read_only() {
+    for (by_token, by_agent) in [(false, false), (true, false), (false, true)] {
+        for listed in [None, Some(member("", "Push"))] {
+            let mut seen = Observed { cluster: listed, ..newcomer() };
+            seen.token.as_mut().expect("a token").is_read_only = by_token;
+            seen.request.introduction.is_read_only = by_agent;
+            let effects = decide(&seen);
+            let (Effect::CreateCluster(written) | Effect::AdoptCluster(written)) = &effects[2]
+            else {
+                panic!("{effects:?}")
+            };
+            assert_eq!(written["spec"]["access"] == "ReadOnly", by_token || by_agent);
+        }
+    }
+}
+
+#[test]
 fn token_without_a_name_cannot_take_the_labels_of_a_listed_cluster() {
     let mut seen = newcomer();
     let mut listed = member("", "Push");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::Response;
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::Body;
-use kogge_members::cluster::secret_key;
+use kogge_members::cluster::{reviewing_client, secret_key};
 use kogge_model::object::secret_data;
 use kogge_protocol::diagnosis::{self, Diagnosis, Measured, Validity};
 use kogge_state::kinds::cluster_key;
@@ -36,7 +36,11 @@ impl Routes {
                 // The tunnel refuses such requests without a user.
                 return Err("run kogge doctor --agent beside the agent".to_owned());
             }
-            diagnosis::agent_rights(&client.clone()?).await.map_err(|it| it.fault.to_string())
+            let mut client = client.clone()?;
+            if client.is_read_only() {
+                client = Box::pin(reviewing_client(&self.hub, &cluster)).await?;
+            }
+            diagnosis::agent_rights(&client).await.map_err(|it| it.fault.to_string())
         });
         let (clock_offset_seconds, rights) = tokio::join!(clock, rights);
         Ok(json_answer(&Diagnosis { clock_offset_seconds, rights, token: self.token(&cluster) }))

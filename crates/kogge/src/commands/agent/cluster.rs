@@ -3,12 +3,14 @@
 use std::{fmt, net::IpAddr, path::Path};
 
 use anyhow::{Context as _, bail, ensure};
-use kogge_agent::rights;
+use kogge_agent::{election, rights};
 use kogge_client::{
-    Address, Client,
+    Address, Client, NamedWrite,
     kubeconfig_files::{Loaded, in_pod},
 };
+use kogge_model::Resource;
 
+use super::identity_secret::ObjectName;
 use crate::flags;
 
 pub struct Cluster {
@@ -29,6 +31,17 @@ impl Cluster {
         let loaded = loaded.direct(context)?;
         let client = loaded.client(context).await?;
         Ok(Self { client, kubeconfig: Some(loaded), context: context.map(str::to_owned) })
+    }
+
+    /// Replaces the only client by one that writes just these two objects.
+    pub fn lock(&mut self, secret: Option<&ObjectName>, lease: Option<&ObjectName>) {
+        let mut writes = vec![NamedWrite::Reviews];
+        for (resource, object) in [(Resource::secrets(), secret), (election::leases(), lease)] {
+            if let Some(ObjectName { namespace, name }) = object.cloned() {
+                writes.push(NamedWrite::Object { resource, namespace, name });
+            }
+        }
+        self.client = self.client.read_only_except(writes);
     }
 
     /// Returns the address in the kubeconfig, unless only this machine can use it.

@@ -128,6 +128,7 @@ pub async fn enroll(
         key,
         issued: clock::now(),
         expires: facts.expires,
+        is_read_only: introduction.is_read_only,
     };
     identity.write(dir)?;
     identity::remove(&Pending::path(dir))?;

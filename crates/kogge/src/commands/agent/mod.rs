@@ -89,6 +89,10 @@ pub struct Args {
     /// Namespaces, as a,b, in which the agent manages objects [default: all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = flags::dns_label)]
     namespaces: Vec<String>,
+    /// Change nothing on the cluster but the agent's own Lease and Secret, whatever the hub sends.
+    /// Each start needs this flag
+    #[arg(long, conflicts_with_all = ["label_leader", "node_provider"])]
+    read_only: bool,
     #[command(flatten)]
     standby: standby::StandbyArgs,
     #[command(flatten)]
@@ -152,6 +156,9 @@ async fn lead_and_serve(
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
     let mut cluster = Cluster::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
+    if args.read_only {
+        cluster.lock(args.identity_secret.as_ref(), args.standby.lease());
+    }
     let provider = args.nodes.provider(&cluster).await?;
     let hub = args.hubs().into_iter().next();
     let leadership = tokio::select! {
@@ -235,6 +242,7 @@ impl Running<'_> {
         let agent = identity.clone();
         let (lost, lost_clusters) = watch::channel(None);
         let namespaces = Namespaces::new(args.namespaces.clone());
+        let own_secret = args.identity_secret.as_ref().map(|it| it.name.as_str());
         writeln!(out, "{name} is a member of the fleet at {hub}")?;
         out.flush()?;
         tokio::select! {
@@ -247,7 +255,7 @@ impl Running<'_> {
             () = gossip::run(&args.gossip, dir, &agent, &proxy, announcements) => {}
             () = report_route(&proxy, &remote, &tap) => {}
             // A leader that may have been replaced would displace the tunnel of the new one.
-            () = self.while_safe(|| remote.serve_tunnel(&cluster.client)) => {}
+            () = self.while_safe(|| remote.serve_tunnel(&cluster.client, own_secret)) => {}
             () = Box::pin(self.while_safe(|| self.drive_provider())) => {}
             () = self.replaced(&remote) => return Err(anyhow!(REPLACED)),
             () = remember(dir, &remote) => {}
@@ -296,14 +304,17 @@ async fn leave(
         writeln!(out, "this agent is no longer needed: {why}")?;
         return Ok(());
     }
-    let released = unjoin::release(member, namespaces).await;
+    // A read-only agent has set no labels.
+    let released =
+        if member.is_read_only() { Ok(()) } else { unjoin::release(member, namespaces).await };
     released.with_context(|| {
         format!("{name} has left the fleet ({why}), but kogge's labels could not be removed")
     })?;
+    let mode = if member.is_read_only() { " --read-only" } else { "" };
     writeln!(
         out,
         "{name} has left the fleet ({why}); its workloads keep running. To join again, create a \
-         token: {}",
+         token: {}{mode}",
         kogge_model::command!("kogge token create {}", name)
     )?;
     Ok(())

@@ -40,6 +40,10 @@ pub struct StandbyArgs {
 }
 
 impl StandbyArgs {
+    pub fn lease(&self) -> Option<&ObjectName> {
+        self.lease.as_ref()
+    }
+
     /// Waits until this agent is the leader. `None` without an election.
     pub async fn lead(
         &self,

@@ -75,6 +75,9 @@ impl Args {
             bail!("{cluster} is for another cluster than the one that joined as {}", identity.name);
         }
         self.use_hubs(&mut identity, dir)?;
+        if std::mem::replace(&mut identity.is_read_only, self.read_only) != self.read_only {
+            identity.write(dir)?;
+        }
         Ok(identity)
     }
 
@@ -111,6 +114,7 @@ impl Args {
             zone: self.facts.zone.clone(),
             provider: self.facts.provider.clone(),
             labels: self.facts.labels.iter().cloned().collect(),
+            is_read_only: self.read_only,
         };
         gossip::forget(dir)?;
         identity::remove(&dir.join(REMEMBERED))?;

@@ -2,6 +2,7 @@
 
 mod balancers;
 mod pod;
+pub mod read_only;
 mod sandbox;
 pub mod scenario;
 mod tests;

@@ -117,6 +117,7 @@ fn cluster(peer: &Peer<Cluster>, identity: Option<&Identity>, now: Timestamp) ->
         ),
     };
     let answers = &peer.answers;
+    let is_read_only = identity.is_some_and(|it| it.is_read_only);
     let mut checks = common(peer, |it| &it.server, Side::Cluster, now);
     checks.extend([
         ("identity", given(answers, |it| given(&it.id, same))),
@@ -126,7 +127,9 @@ fn cluster(peer: &Peer<Cluster>, identity: Option<&Identity>, now: Timestamp) ->
         ),
         (
             "rights",
-            given(answers, |cluster| given(&cluster.rights, |it| clusters::rights(it, GRANT))),
+            given(answers, |cluster| {
+                given(&cluster.rights, |it| clusters::rights(it, is_read_only, GRANT))
+            }),
         ),
     ]);
     checks

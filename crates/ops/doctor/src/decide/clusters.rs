@@ -22,6 +22,7 @@ const CHECKS: [&str; 8] =
     ["ready", "kubernetes", "clock", "rights", "token", "certificate", "kogge", "desired-state"];
 
 const JOIN: &str = "run: kogge join NAME --cluster-kubeconfig FILE";
+const JOIN_READ_ONLY: &str = "run: kogge join NAME --cluster-kubeconfig FILE --read-only";
 
 pub fn findings(hub: &Fact<&Hub>, now: Timestamp) -> Vec<Finding> {
     let skip = |reason: &str| section(SECTION, [("all", skipped(reason))]);
@@ -43,18 +44,22 @@ pub fn findings(hub: &Fact<&Hub>, now: Timestamp) -> Vec<Finding> {
 fn checks(hub: &Hub, cluster: &Cluster, diagnosis: &Fact<Diagnosis>, now: Timestamp) -> Vec<Check> {
     let clock = diagnosis.clone().and_then(|it| it.clock_offset_seconds.into());
     let granted: Fact<Rights> = diagnosis.clone().and_then(|it| it.rights.into());
+    let mode = find_condition(&cluster.status.conditions, condition::READ_ONLY);
+    let only_reads = mode.is_some_and(|it| it.reason == reason::CLUSTER_READ_ONLY);
+    let join = if cluster.spec.is_read_only() { JOIN_READ_ONLY } else { JOIN };
     let mut checks = vec![
-        ("ready", ready(cluster)),
+        ("ready", ready(cluster, join)),
         ("kubernetes", kubernetes(&cluster.status.kubernetes_version)),
         ("clock", given(&clock, |it| time::clock(*it, "the cluster", "the hub"))),
-        ("rights", given(&granted, |it| rights(it, JOIN))),
+        ("rights", given(&granted, |it| rights(it, only_reads, join))),
     ];
     if cluster.spec.sync_mode == SyncMode::Push {
-        checks.push(("token", given(diagnosis, |it| token(it.token, now))));
+        checks.push(("token", given(diagnosis, |it| token(it.token, now, join))));
     } else {
         checks.extend(agent(hub, &cluster.metadata.name, now));
     }
-    if cluster.status.agent.as_ref().is_some_and(|it| it.has_ephemeral_state) {
+    let is_ephemeral = cluster.status.agent.as_ref().is_some_and(|it| it.has_ephemeral_state);
+    if is_ephemeral && !cluster.spec.is_read_only() {
         let lost = "the agent would lose its desired state with its pod, and repair nothing until the hub answers";
         let fix = "accept that, or give up the standby agent for persistence.enabled in its chart: docs/operations/high-availability.md";
         checks.push(("desired-state", warning(lost, fix)));
@@ -62,7 +67,7 @@ fn checks(hub: &Hub, cluster: &Cluster, diagnosis: &Fact<Diagnosis>, now: Timest
     checks
 }
 
-fn ready(cluster: &Cluster) -> Outcome {
+fn ready(cluster: &Cluster, join: &str) -> Outcome {
     let condition = |kind| find_condition(&cluster.status.conditions, kind);
     let Some(ready) = condition(condition::READY) else {
         return skipped("the cluster has no status yet");
@@ -87,7 +92,7 @@ fn ready(cluster: &Cluster) -> Outcome {
         (reason::CLUSTER_NOT_REACHABLE, _) => {
             "check the network, and spec.apiEndpoint of the Cluster"
         }
-        _ => JOIN,
+        _ => join,
     };
     failed(message, fix)
 }
@@ -103,9 +108,16 @@ pub fn kubernetes(version: &str) -> Outcome {
     }
 }
 
-pub fn rights(rights: &Rights, fix: &str) -> Outcome {
+pub fn rights(rights: &Rights, is_read_only: bool, fix: &str) -> Outcome {
     if !rights.missing.is_empty() {
         failed(format!("kogge's account may not: {}", rights.missing.join(", ")), fix)
+    } else if is_read_only && rights.is_admin {
+        warning(
+            "the cluster is read-only, but kogge's account has all rights, so RBAC would stop no write",
+            "give the account only the read-only role: docs/guide/read-only.md",
+        )
+    } else if is_read_only {
+        ok("kogge's account has the basic rights to read, and is no admin")
     } else if rights.is_admin {
         ok("kogge's account has all rights")
     } else {
@@ -113,9 +125,9 @@ pub fn rights(rights: &Rights, fix: &str) -> Outcome {
     }
 }
 
-fn token(token: Option<Validity>, now: Timestamp) -> Outcome {
+fn token(token: Option<Validity>, now: Timestamp, join: &str) -> Outcome {
     match token {
-        Some(validity) => time::expiry("the hub's token", validity, now, JOIN),
+        Some(validity) => time::expiry("the hub's token", validity, now, join),
         None => skipped("the hub has no token with an expiry"),
     }
 }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_agent::identity::Identity;
 use kogge_api::gossip::FleetReport;
 use kogge_client::{
-    Client,
+    Client, NamedWrite,
     command_error::refuse,
     kubeconfig_files::{Access, Loaded, in_pod},
 };
@@ -62,7 +62,8 @@ pub async fn agent(dir: &Path, kubeconfig: Kubeconfig<'_>, now: Clock) -> Agent 
     // The errors of a parser may quote a part of the key.
     let identity = Identity::read(dir).map_err(|it| it.to_string());
     let hub = async { Some(hub(identity.as_ref().ok()?.as_ref()?, now).await) };
-    let (hub, cluster) = tokio::join!(hub, cluster(kubeconfig, now));
+    let is_read_only = matches!(&identity, Ok(Some(it)) if it.is_read_only);
+    let (hub, cluster) = tokio::join!(hub, cluster(kubeconfig, is_read_only, now));
     Agent { now: now(), directory, identity, hub, cluster }
 }
 
@@ -86,26 +87,37 @@ async fn membership(hub: &Client) -> Fact<Membership> {
     }
 }
 
-async fn cluster(Kubeconfig { file, context }: Kubeconfig<'_>, now: Clock) -> Peer<Cluster> {
+async fn cluster(
+    Kubeconfig { file, context }: Kubeconfig<'_>,
+    is_read_only: bool,
+    now: Clock,
+) -> Peer<Cluster> {
     let access = match Loaded::find(file, None).transpose() {
         Some(loaded) => loaded.and_then(|it| Access::read(&it.direct(context)?, context)),
         None => match in_pod().await {
             Ok(Some(client)) => {
-                return Peer { connection: None, answers: Ok(ask_cluster(&client, now).await) };
+                return Peer {
+                    connection: None,
+                    answers: Ok(ask_cluster(&client, is_read_only, now).await),
+                };
             }
             Ok(None) => refuse("the cluster's kubeconfig was not found"),
             Err(error) => Err(error),
         },
     };
-    connect(access.map_err(|it| chain(&it)), async |client| ask_cluster(client, now).await).await
+    connect(access.map_err(|it| chain(&it)), async |client| {
+        ask_cluster(client, is_read_only, now).await
+    })
+    .await
 }
 
-async fn ask_cluster(client: &Client, now: Clock) -> Cluster {
+async fn ask_cluster(client: &Client, is_read_only: bool, now: Clock) -> Cluster {
+    let locked = is_read_only.then(|| client.read_only_except(vec![NamedWrite::Reviews]));
     let namespaces = Resource::namespaces();
     let (server, system, rights) = tokio::join!(
         hub::server(client, now),
         ask(client.get(&namespaces, "", KUBE_SYSTEM)),
-        ask(diagnosis::agent_rights(client)),
+        ask(diagnosis::agent_rights(locked.as_ref().unwrap_or(client))),
     );
     Cluster { server, id: system.map(|it| object::uid(&it).to_owned()), rights }
 }

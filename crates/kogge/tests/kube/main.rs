@@ -21,8 +21,11 @@ mod join;
 mod karmada;
 mod karmada_installation;
 mod openshift;
+#[path = "../e2e/pages.rs"]
+mod pages;
 mod pod_security;
 mod pull;
+mod read_only;
 mod replicas;
 mod rest;
 mod sim_nodes;

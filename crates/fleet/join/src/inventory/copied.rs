@@ -1,11 +1,11 @@
 //! The labels, annotations and location that a Cluster gets from another tool. Pure.
 
 use kogge_api::kind::CLUSTER;
-use kogge_model::{Labels, labels_of, object};
+use kogge_model::{Labels, labels_of, object, well_known::KNOWN_AS};
 use kogge_protocol::set_location;
 use serde_json::{Value, json};
 
-use super::listed::Listed;
+use super::{argocd::IN_CLUSTER_NAME, listed::Listed};
 
 /// The annotation of a Cluster with the object that it follows, as `TOOL/NAMESPACE/NAME`.
 pub(super) const JOINED_FROM: &str = "kogge.dev/joined-from";
@@ -42,6 +42,8 @@ pub struct Copied {
     /// The region, the zone and the provider.
     pub location: [Option<String>; 3],
     origin: String,
+    /// The name by which Applications of Argo CD may address the cluster.
+    alias: Option<String>,
     /// The keys of the labels to copy. `None` for all.
     only: Option<Vec<String>>,
 }
@@ -59,7 +61,9 @@ impl Copied {
         annotations.retain(|key, _| is_copied(key));
         let location = location.each_ref().map(|key| listed.labels.get(key.as_ref()?).cloned());
         let only = only.map(<[_]>::to_vec);
-        Self { labels, annotations, location, origin: listed.origin.clone(), only }
+        let is_addressed = !listed.server.is_empty() && listed.name != IN_CLUSTER_NAME;
+        let alias = is_addressed.then(|| listed.name.clone());
+        Self { labels, annotations, location, origin: listed.origin.clone(), alias, only }
     }
 
     /// Returns a Cluster with only the copied fields. It keeps the labels that an earlier command
@@ -74,6 +78,15 @@ impl Copied {
         let keys = |map: &Labels| map.keys().cloned().collect::<Vec<_>>().join(",");
         let mut annotations = self.annotations.clone();
         annotations.insert(JOINED_FROM.to_owned(), self.origin.clone());
+        if let Some(alias) = self.alias.as_ref().filter(|it| *it != name) {
+            // A user may have added further names.
+            let known = object::annotation(member, KNOWN_AS).unwrap_or_default().split(',');
+            let mut all: Vec<&str> = known.map(str::trim).filter(|it| !it.is_empty()).collect();
+            if !all.contains(&alias.as_str()) {
+                all.push(alias);
+            }
+            annotations.insert(KNOWN_AS.to_owned(), all.join(","));
+        }
         annotations.insert(COPIED_LABELS.to_owned(), keys(&labels));
         annotations.insert(COPIED_ANNOTATIONS.to_owned(), keys(&self.annotations));
         let mut cluster = json!({"apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
@@ -122,6 +135,20 @@ mod tests {
         let entry = json!({"metadata": {"labels": labels}});
         let listed = Listed::new("argocd", &entry, Err(String::new()));
         Copied::new(&listed, only, &[None, None, None]).object("eu", member)
+    }
+
+    #[test]
+    fn renamed_cluster_keeps_the_name_that_applications_use() {
+        let mut listed = Listed::new("argocd", &json!({}), Err(String::new()));
+        listed.name = "EU 1".to_owned();
+        listed.server = "https://eu.example.com".to_owned();
+        let copied = Copied::new(&listed, None, &[None, None, None]);
+        let known_as = |name, member: &Value| {
+            object::annotation(&copied.object(name, member), KNOWN_AS).map(str::to_owned)
+        };
+        assert_eq!(known_as("EU 1", &Value::Null), None);
+        let member = json!({"metadata": {"annotations": {KNOWN_AS: "prod"}}});
+        assert_eq!(known_as("eu-1", &member).as_deref(), Some("prod,EU 1"));
     }
 
     #[test]

@@ -108,6 +108,7 @@ Examples:
   kogge why deploy/web            Where Deployment web runs, and why there
   kogge why service/web -n shop   An object in namespace shop
   kogge why hr/dns -n addons      An add-on, with its version on each cluster
+  kogge why app/shop -n argocd    An Application of Argo CD, on all clusters
   kogge why cluster/eu-1          What is wrong with a cluster
   kogge why node/pool-3.eu-1      Why a node stays, came or went";
 

@@ -122,6 +122,10 @@ impl Target {
         self.load().is_ok_and(|it| it.server(Some(name)).is_ok())
     }
 
+    pub fn context_name(&self) -> anyhow::Result<String> {
+        Ok(self.load()?.context(self.context.as_deref())?.to_owned())
+    }
+
     /// Returns the address of the hub.
     pub fn server(&self) -> anyhow::Result<String> {
         Ok(self.load()?.server(self.context.as_deref())?)

@@ -123,9 +123,9 @@ fn tool_status(stored: &Value) -> ToolStatus {
     let words = [sync, health, if has_failed { "sync failed" } else { "" }];
     let words: Vec<&str> = words.into_iter().filter(|it| !it.is_empty()).collect();
     let time = json::time(&status["reconciledAt"]);
-    let inline = sources(stored).iter().flat_map(|it| {
+    let inline = sources(stored).iter().flat_map(|source| {
         ["/helm/values", "/helm/valuesObject", "/helm/parameters", "/plugin"]
-            .map(|path| object::at(it, path))
+            .map(|path| object::at(source, path))
     });
     ToolStatus {
         outcome,

@@ -10,7 +10,7 @@ use crate::{OnCluster, State, text::aligned};
 
 const MOST_NAMED: usize = 3;
 
-/// `kogge why --help` documents the fields. Those that other objects have too mean the same here.
+/// `kogge why --help` documents the fields. A field that other objects have too means the same here.
 #[derive(Debug, Serialize)]
 pub struct Explanation {
     object: String,

@@ -84,6 +84,11 @@ impl Run {
             _ if self.is_suspended() => "suspended",
             _ if self.is_unjudged() => "not judged",
             State::NotApplied => "out of sync",
+            State::Unknown
+                if self.status.outcome == Outcome::Stale && self.live.state != State::Unknown =>
+            {
+                "stale"
+            }
             state => state.text(),
         }
     }

@@ -180,7 +180,7 @@ fn verdict_of_the_tool_counts_although_the_workloads_are_healthy() {
 fn old_green_status_is_stale_only_if_the_tool_would_renew_it() {
     let later = "2026-01-01T14:00:00Z".parse().unwrap();
     let outcome = |it: Value| judge(&observed(&[it]), later).runs.remove(0).status.outcome;
-    assert_eq!(outcome(argo(&json!({}))), Outcome::Stale);
+    assert_eq!(judge(&observed(&[argo(&json!({})), web()]), later).runs[0].word(), "stale");
     assert_eq!(outcome(flux(&json!({}))), Outcome::Stale);
     assert_eq!(outcome(flux(&json!({"spec": {"interval": "1h"}}))), Outcome::Succeeded);
     let history = json!({"status": {"history": [{"lastReconciled": "2026-01-01T13:55:00Z"}]}});

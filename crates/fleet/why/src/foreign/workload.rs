@@ -41,7 +41,7 @@ pub(super) enum Mark {
 pub struct Workload {
     pub(super) key: ObjectKey,
     pub(super) marks: Vec<Mark>,
-    /// A Job of a CronJob or of an operator. Those come and go.
+    /// A Job of a CronJob or of an operator. Such Jobs come and go.
     pub(super) is_transient: bool,
     /// kogge has applied the workload.
     pub(super) is_own: bool,

@@ -1,9 +1,10 @@
 //! `kogge why`: explains the placement of an object, its state on each cluster, and its problems.
 //!
 //! `read`, `instances`, `viewed`, `dns`, `logs` and `node` get the objects from the hub, and the
-//! crate `why` evaluates them.
+//! crate `why` evaluates them. `foreign` gets those of other tools from the clusters.
 
 mod dns;
+mod foreign;
 mod instances;
 mod logs;
 mod node;
@@ -13,10 +14,17 @@ mod viewed;
 use std::io::Write;
 
 use anyhow::bail;
+use kogge_api::{Kind, kind::CLUSTER};
+use kogge_client::{Client, Fault};
+use kogge_model::{Resource, object, well_known::CLUSTER_LABEL};
 use kogge_owners::owner::is_owner;
-use kogge_why::{Explanation, explain, explain_owner, text};
+use kogge_why::{
+    Explanation, explain, explain_owner,
+    foreign::{Explanation as Explained, KINDS, Place},
+    text,
+};
 
-use self::read::read;
+use self::{foreign::Fleet, instances::Wanted, read::read};
 use crate::{
     clock, examples,
     kinds::{self, resource_named},
@@ -28,6 +36,10 @@ use crate::{
 ///
 /// The first line is the summary. The lines below it show the reason for the placement, the state
 /// on each cluster, and the newest event. For a node, they show why it stays, came or went.
+///
+/// If the hub has no such object, it finds the applications of Argo CD and Flux on the clusters, and
+/// the workloads that kogge has not deployed. NAME.CLUSTER selects one cluster. These also work on the
+/// context of a cluster without a hub.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = format!("{}\n\n{FIELDS}", examples::WHY))]
 pub struct Args {
@@ -60,6 +72,10 @@ Fields of -o json and -o yaml. Later releases keep these and may add others:
   waitingPods[]      cluster, count, reason, message: the node autoscaler's answer
   wrong[]            conditions that report a problem
   events[]           time, type, reason, message; the newest first
+An object that kogge has not deployed has object to placed, clusters[], and:
+  applications[]     tool, kind, namespace, name, storedOn, runsOn, sources[], revisions[],
+                     newestRevisions[], live (like a cluster), status (outcome, text, message, time)
+  unread[]           the parts of clusters that could not be read
 A node has object, summary, cluster, and:
   state              Stays, Unneeded, Leaving, Gone, Unmanaged or Unknown
   reason             the decision as one word
@@ -69,15 +85,24 @@ A node has object, summary, cluster, and:
   reports[]          decisions of further autoscalers, which only report";
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
-    let client = args.target.client().await?;
     let (kind, name) = kinds::split(&args.object, args.name.as_deref())?;
+    let client = match foreign::kind_of(None, kind) {
+        Some(_) => args.target.any_client().await?,
+        None => args.target.client().await?,
+    };
     let namespace = &args.target.namespace(args.namespace.as_deref());
     let resource = resource_named(&client, kind).await?;
+    let wanted = Wanted { kind, name, namespace };
+    let foreign_kind = foreign::kind_of(resource.as_ref(), kind);
+    if let Some(kind) = foreign_kind
+        && let Some(found) = on_plain_cluster(args, &client, kind, wanted).await?
+    {
+        return args.output.write(&found, &found.text(), out);
+    }
     if resource.as_ref().is_some_and(|it| it.group.is_empty() && it.kind == "Node") {
         let explanation = node::explain(&client, name).await?;
         args.output.write(&explanation, &explanation.text(clock::now()), out)
     } else {
-        let wanted = instances::Wanted { kind, name, namespace };
         let found = instances::read(&client, resource.as_ref(), wanted).await?;
         let explanation = if let Some(observed) = found {
             let dns = dns::read(&client, &observed.key, &observed.instances).await?;
@@ -85,6 +110,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let logs = logs::read(&client, &observed, &explanation).await;
             Explanation { dns, logs, ..explanation }
         } else {
+            if let Some(kind) = foreign_kind
+                && let Some(found) = on_clusters(&client, resource.as_ref(), kind, wanted).await?
+            {
+                return args.output.write(&found, &found.text(), out);
+            }
             let Some(resource) = resource else {
                 bail!(
                     "the hub serves no kind named {kind}{}",
@@ -104,4 +134,52 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         };
         args.output.write(&explanation, &text(&explanation, clock::now()), out)
     }
+}
+
+/// Returns `None` if the server is a hub, or lacks the workload.
+async fn on_plain_cluster(
+    args: &Args,
+    client: &Client,
+    kind: Kind,
+    wanted: Wanted<'_>,
+) -> anyhow::Result<Option<Explained>> {
+    match kinds::served(client, CLUSTER).await {
+        Err(error) if matches!(error.fault, Fault::NoSuchKind { .. }) => {}
+        _ => return Ok(None),
+    }
+    let served = client.discover().await?;
+    let name = args.target.context_name()?;
+    let place = Place::alone(&name, &args.target.server()?, &served);
+    let found = Fleet::alone(&client.read_only(), place).explain(kind, wanted).await?;
+    if found.is_none() && KINDS.contains(&kind) {
+        bail!(
+            "cluster {name} has no {} that you can read",
+            kind.key(wanted.namespace, wanted.name)
+        );
+    }
+    Ok(found)
+}
+
+/// Returns `None` if the hub has the object itself, or if no cluster has it.
+async fn on_clusters(
+    client: &Client,
+    on_hub: Option<&Resource>,
+    kind: Kind,
+    wanted: Wanted<'_>,
+) -> anyhow::Result<Option<Explained>> {
+    if let Some(resource) = on_hub {
+        match kinds::find(client, resource, wanted.namespace, wanted.name).await {
+            Ok(None) => {}
+            // The fleet view has answered.
+            Ok(Some(found)) if object::label(&found, CLUSTER_LABEL).is_some() => {}
+            // The reading of a template reports the error.
+            _ => return Ok(None),
+        }
+    }
+    let fleet = Fleet::of_hub(client).await?;
+    let found = fleet.explain(kind, wanted).await?;
+    if found.is_none() && on_hub.is_none() && fleet.has_kind(kind) {
+        bail!("no cluster that could be read has {}", kind.key(wanted.namespace, wanted.name));
+    }
+    Ok(found)
 }

@@ -1,6 +1,7 @@
 //! The console in headless Chromium. Each test runs a script of `tests/console`.
 
 mod causes;
+mod other_tools;
 mod teams;
 
 #[test]

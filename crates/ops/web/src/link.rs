@@ -82,6 +82,11 @@ pub fn application(key: &ObjectKey) -> String {
     if kinds::is_owner(key) { format!("/ui/applications/{}", path(key)) } else { object(key) }
 }
 
+/// Returns the page of another tool's application, or of a workload that kogge has not deployed.
+pub fn foreign(key: &ObjectKey) -> String {
+    format!("/ui/on-clusters/{}", path(key))
+}
+
 /// Returns the page that explains a problem of an object.
 pub fn problem(key: &ObjectKey) -> String {
     if kinds::is_owner(key) { application(key) } else { to(key) }

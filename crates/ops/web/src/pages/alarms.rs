@@ -1,6 +1,7 @@
 //! The banners at the top of a page: one for each cause, and the worst first.
 
 use kogge_api::kind;
+use kogge_why::foreign::Tool;
 use maud::{Markup, html};
 
 use crate::{
@@ -32,12 +33,16 @@ fn one(alarm: &Alarm) -> Markup {
     html! {
         p {
             @if let Some(key) = subject {
-                a href=(link::problem(key)) { b { (alarm.title) } }
+                @let page = if alarm.is_foreign { link::foreign(key) } else { link::problem(key) };
+                a href=(page) { b { (alarm.title) } }
             } @else { b { (alarm.title) } }
             " "
             span.facts {
                 @if let Some(key) = subject.filter(|it| !kind::CLUSTER.matches(it)) {
                     span { (key.kind) @if !key.namespace.is_empty() { " in " (key.namespace) } }
+                }
+                @if let Some(it) = subject.filter(|_| alarm.is_foreign).and_then(Tool::of) {
+                    span { (it.text()) }
                 }
                 @if !alarm.stage.is_empty() { span { "stage " (alarm.stage) } }
                 @if let Some(it) = alarm.rollout.as_ref().filter(|it| !it.is_complete()) {

@@ -11,6 +11,7 @@ mod cost;
 mod decisions;
 mod dns;
 mod fleet;
+mod foreign;
 mod git;
 mod gossip;
 mod holds;
@@ -54,6 +55,9 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
         ["applications" | "add-ons"] => applications::list(visit).boxed(),
         ["applications", kind, namespace, name] => {
             applications::page(visit, link::key(kind, namespace, name)).boxed()
+        }
+        ["on-clusters", kind, namespace, name] => {
+            foreign::page(visit, link::key(kind, namespace, name)).boxed()
         }
         ["releases"] => git::releases(visit).boxed(),
         ["rollouts"] => rollouts::list(visit).boxed(),

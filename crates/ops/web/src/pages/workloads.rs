@@ -2,14 +2,18 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use kogge_model::{Resource, command, text::count};
+use kogge_model::{
+    Resource, command,
+    text::{and_more, count},
+};
+use kogge_why::foreign::Tool;
 use maud::{Markup, Render, html};
 
 use crate::{
     data::{Query, Rows, Visit},
     link,
     problem::{Problem, Result},
-    rows::{Catalog, Pod, Share, Status, Tone, Workload, viewed},
+    rows::{Catalog, Foreign, Pod, Reach, Share, Status, Tone, Workload, viewed},
     text::{self, contains_all, matches},
     ui::{
         Column, Columns, Page, Paged, Section, form,
@@ -33,7 +37,12 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     // Each letter that a user types into the filter would otherwise start new lists.
     let sees_all = visit.rights("").await?.allow("list", &Resource::deployments(), "");
     let scope = if sees_all { "" } else { namespace };
-    let mut workloads = Workload::all(visit, scope).await?;
+    let (mut workloads, foreign) = tokio::try_join!(
+        Box::pin(Workload::all(visit, scope)),
+        Box::pin(Foreign::read(visit, Reach::AllWorkloads))
+    )?;
+    workloads.extend(foreign.rows(&foreign.listed(&workloads)));
+    workloads.sort_by(|a, b| a.order().cmp(&b.order()));
     let namespaces: BTreeSet<String> =
         workloads.iter().map(|it| it.key().namespace.clone()).collect();
     let catalog = Catalog::without_templates(visit).await?;
@@ -46,16 +55,20 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let cells = rows.items.iter().flat_map(Workload::shares).map(|it| (it.cluster(), it.tone()));
     let all_columns = Columns::of(visit, &catalog.clusters, cells);
     let columns = all_columns.page(visit);
-    let pods = pods(visit, scope, columns.items).await;
+    let has_own = rows.items.iter().any(|it| it.foreign.is_none());
+    let pods = if has_own { pods(visit, scope, columns.items).await } else { Vec::new() };
+    let notices = foreign.notices();
     let content = match (workloads.is_empty(), namespaces.is_empty()) {
         (false, _) => matrix(&catalog, rows.items, columns.items, &pods),
         (_, false) => parts::empty("No workload matches the filter.", ""),
+        _ if !notices.is_empty() => parts::empty("No workload is known yet.", ""),
         _ if sees_all => parts::empty("The hub has no workload yet.", "kogge init my-project"),
         _ => parts::empty("No workload is visible. Enter a namespace where you have a role.", ""),
     };
     let warnings = viewed::warnings(visit, scope).await?;
     let body = html! {
         (parts::warnings(&warnings))
+        (parts::notices(&notices))
         section.card {
             header {
                 (filter(visit, &namespaces, &all_columns))
@@ -181,6 +194,12 @@ pub fn name(workload: &Workload) -> Markup {
     html! {
         a href=(workload.link("")) { (key.name) }
         small { (key.kind) " in " (key.namespace) }
+        @if let Some([first, others @ ..]) = workload.foreign.as_deref() {
+            small {
+                (Tool::of(first).map_or("", Tool::text)) ": "
+                a href=(link::foreign(first)) { (and_more(&first.name, others.len())) }
+            }
+        }
     }
 }
 

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use kogge_api::{Condition, condition, find_condition, fleet, kind, reason};
 use kogge_model::{Quantity, object};
-use kogge_why::fleet_cluster::{is_problem, relay, restrictions};
+use kogge_why::{
+    fleet_cluster::{is_problem, relay, restrictions},
+    foreign::Place,
+};
 use serde_json::Value;
 
 use super::{Hold, Status, Tone, status::read_or_default};
@@ -37,6 +40,7 @@ pub struct Cluster {
     /// The condition `Connected`, while a relay carries the connection.
     pub relay: Option<Condition>,
     pub holds: Vec<Hold>,
+    pub place: Place,
 }
 
 /// The part of a resource that pods request.
@@ -104,7 +108,9 @@ impl Cluster {
 
 impl Row for Cluster {
     fn of(cluster: &Value) -> Self {
-        let (fleet::Cluster { metadata, spec, status, .. }, unreadable) = read_or_default(cluster);
+        let (typed, unreadable) = read_or_default(cluster);
+        let place = Place::of(&typed);
+        let fleet::Cluster { metadata, spec, status, .. } = typed;
         let conditions = &status.conditions;
         let resources = status.resource_summary.unwrap_or_default();
         let usage = |name: &str, unit: fn(Quantity) -> i64| {
@@ -132,6 +138,7 @@ impl Row for Cluster {
             pods: usage("pods", Quantity::units),
             relay: relay(conditions).cloned(),
             holds: Hold::all_of(cluster),
+            place,
         }
     }
 }

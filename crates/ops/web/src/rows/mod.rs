@@ -5,6 +5,7 @@ mod binding;
 mod catalog;
 mod cluster;
 mod event;
+pub mod foreign;
 mod git;
 mod hold;
 mod node;
@@ -22,6 +23,7 @@ pub use self::{
     catalog::{Application, Catalog},
     cluster::{Cluster, Usage},
     event::Event,
+    foreign::{Foreign, Reach},
     git::{Commit, GitObject, short_revision},
     hold::all_holds,
     node::Node,

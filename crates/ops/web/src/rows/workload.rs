@@ -67,6 +67,8 @@ pub struct Workload {
     /// The copies of a workload that instances have applied. `template` is then no object of the hub.
     delivered: Vec<Share>,
     pub status: Status,
+    /// The applications of a workload that kogge has not deployed. `None` for kogge's own.
+    pub foreign: Option<Vec<ObjectKey>>,
 }
 
 impl Workload {
@@ -94,14 +96,20 @@ impl Workload {
             let sees_bindings = readable.contains("") || readable.contains(&template.key.namespace);
             let unbound = if sees_bindings { State::Nowhere } else { template.state };
             let status = binding.as_ref().map_or_else(|| unbound.into(), |it| it.status());
-            Self { template, binding, delivered: Vec::new(), status }
+            Self { template, binding, delivered: Vec::new(), status, foreign: None }
         };
         Ok(templates.into_iter().flatten().map(workload).collect())
     }
 
     pub fn of_template(object: &Value, binding: Arc<Binding>) -> Self {
         let template = Arc::new(Template::of(object));
-        Self { template, status: binding.status(), binding: Some(binding), delivered: Vec::new() }
+        Self {
+            template,
+            status: binding.status(),
+            binding: Some(binding),
+            delivered: Vec::new(),
+            foreign: None,
+        }
     }
 
     /// `only` selects one workload.
@@ -110,8 +118,10 @@ impl Workload {
         namespace: &str,
         only: Option<&ObjectKey>,
     ) -> Result<Vec<Self>> {
-        let (owners, viewed) =
-            tokio::try_join!(Owner::all(visit), viewed::shares(visit, namespace, only))?;
+        let (owners, viewed) = tokio::try_join!(
+            Box::pin(Owner::all(visit)),
+            Box::pin(viewed::shares(visit, namespace, only))
+        )?;
         let shares = owners.iter().flat_map(|it| it.shares()).chain(&viewed);
         Ok(Self::of_shares(shares.filter(|(key, _)| {
             ["", &key.namespace].contains(&namespace) && only.is_none_or(|it| it == key)
@@ -142,16 +152,17 @@ impl Workload {
                 state: worst.report.state,
                 selectable: Selectable::default(),
             });
-            Some(Self { template, binding: None, delivered, status })
+            Some(Self { template, binding: None, delivered, status, foreign: None })
         };
         all.into_iter().filter_map(workload).collect()
     }
 
     /// The page of the workload, limited to these clusters unless the pattern is empty.
     pub fn link(&self, clusters: &str) -> String {
+        let page = if self.foreign.is_some() { link::foreign } else { link::to };
         match clusters {
-            "" => link::to(self.key()),
-            _ => link::to(self.key()) + &link::query(&[("cluster", clusters)]),
+            "" => page(self.key()),
+            _ => page(self.key()) + &link::query(&[("cluster", clusters)]),
         }
     }
 

@@ -86,6 +86,12 @@ pub fn warnings(all: &[String]) -> Markup {
     }
 }
 
+pub fn notices(all: &[Status]) -> Markup {
+    html! {
+        div { @for it in all { (notice(it.tone, &it.text)) } }
+    }
+}
+
 pub fn problem(problem: &Problem) -> Markup {
     notice(Tone::Bad, &problem.message)
 }

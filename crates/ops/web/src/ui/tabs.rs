@@ -73,7 +73,7 @@ impl View {
         };
         let lead = match self {
             Self::All => {
-                "Kustomizations and HelmReleases, with their health and version on each cluster"
+                "Applications of kogge, Argo CD and Flux, with their health and version on each cluster"
             }
             Self::Rollouts => "Rollouts bring each change to the clusters in stages",
             Self::Releases => "The hub installs these charts, as templates or on each cluster",

@@ -1,11 +1,12 @@
 //! An application on all its clusters, from its commit to its pods.
 //!
 //! Reading order: `subject` reads the application. Its overview has `delivery`, `clusters` and
-//! `resources`, and `activity` has the other tabs. `list` is the page of all applications.
+//! `resources`, and `activity` has the other tabs. `list` is the page of all applications, each a `line`.
 
 mod activity;
 mod clusters;
 mod delivery;
+mod line;
 mod list;
 mod resources;
 mod subject;
@@ -18,7 +19,7 @@ use maud::{Markup, html};
 
 pub use self::list::list;
 use self::subject::Subject;
-use super::{dns, git, holds, rollouts};
+use super::{dns, foreign, git, holds, rollouts};
 use crate::{
     data::Visit,
     kinds, link,
@@ -41,10 +42,13 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
     render(visit, &Subject::read(visit, &catalog, application, owners, workloads).await?).await
 }
 
-/// The page of a workload that has no template. `None` unless instances run it.
+/// The page of a workload that has no template. `None` unless instances run it, or a cluster has it
+/// from elsewhere.
 pub async fn of_workload(visit: &Visit, key: &ObjectKey) -> Result<Option<Page>> {
     let workloads = Workload::of_instances(visit, &key.namespace, Some(key)).await?;
-    let Some(workload) = workloads.first() else { return Ok(None) };
+    let Some(workload) = workloads.first() else {
+        return foreign::of_workload(visit, key).await;
+    };
     let catalog = Catalog::read(visit).await?;
     let application = catalog.of_workload(workload);
     let owners = application.owners.clone();

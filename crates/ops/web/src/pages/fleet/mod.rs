@@ -19,7 +19,8 @@ use crate::{
     kinds,
     problem::{Optional as _, Result},
     rows::{
-        Catalog, Cluster, Event, Hold, Owner, Status, Tone, Usage, Workload, alarms, all_holds,
+        Catalog, Cluster, Event, Foreign, Hold, Owner, Reach, Status, Tone, Usage, Workload,
+        alarms, all_holds,
     },
     text::shorten,
     ui::{
@@ -46,18 +47,24 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         Event::newest(visit, |it| it.labels(kinds::ON_HUB)),
     );
     let Some(clusters) = clusters.optional()? else { return Box::pin(of_team(visit)).await };
-    let workloads = workloads?;
+    let mut workloads = workloads?;
     let holds = holds?;
     let events = events?;
-    let cells = cells(&clusters, &workloads);
     let held = holds::card(visit, &holds).await?;
     let activity = activity(visit, &events).await;
     let catalog = Catalog::without_templates(visit).await?.with(workloads.iter().cloned());
-    let alarms = alarms::read(visit, &catalog, &catalog.all(), &workloads).await?;
+    let mut alarms = alarms::read(visit, &catalog, &catalog.all(), &workloads).await?;
+    let foreign = Box::pin(Foreign::read(visit, Reach::AllWorkloads)).await?;
+    let listed = foreign.listed(&workloads);
+    alarms::add_foreign(&mut alarms, &foreign, &listed, visit.now);
+    alarms.extend(alarms::unread(&foreign));
+    workloads.extend(foreign.rows(&listed));
+    let cells = cells(&clusters, &workloads);
     let may_join = visit.rights("").await?.allow("create", &kind::CLUSTER.resource(), "");
     let sees_git = visit.rights("").await?.allow("list", &kind::KUSTOMIZATION.resource(), "");
     let body = html! {
         (banners(&alarms))
+        (parts::notices(foreign.progress().as_slice()))
         (strip(&clusters, &workloads, &holds, sees_git))
         (held)
         (grid::grid(&cells, may_join, &table::table(visit, &cells)?))

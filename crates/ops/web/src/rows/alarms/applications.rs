@@ -97,7 +97,7 @@ fn of_workload(catalog: &Catalog, workload: &Workload) -> Option<Alarm> {
     })
 }
 
-fn symptom(share: &Share) -> String {
+pub(super) fn symptom(share: &Share) -> String {
     let cause = Some(share.report.message.as_str()).filter(|it| !it.is_empty());
     let cause = cause.unwrap_or(share.state());
     match (share.report.ready, share.desired) {
@@ -147,7 +147,7 @@ fn of_rollout(rollout: &Arc<Rollout>) -> Option<Alarm> {
 }
 
 /// Returns ` on a, b`, or nothing without clusters.
-fn on<'a>(clusters: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn on<'a>(clusters: impl Iterator<Item = &'a str>) -> String {
     let names = list(clusters, MOST_NAMED);
     if names.is_empty() { names } else { format!(" on {names}") }
 }

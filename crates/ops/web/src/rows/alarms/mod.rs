@@ -1,16 +1,18 @@
 //! The problems of the fleet, one for each cause, and the worst first.
 //!
-//! `clusters` finds those of the hub and its clusters, and `applications` all others. An object that
-//! only repeats the problem of another one has no alarm.
+//! `clusters` finds those of the hub and its clusters, `foreign` those of other tools' objects, and
+//! `applications` all others. An object that only repeats the problem of another one has no alarm.
 
 mod applications;
 mod clusters;
+mod foreign;
 
 use std::sync::Arc;
 
 use kogge_api::kind;
 use kogge_model::ObjectKey;
 
+pub use self::foreign::{add_foreign, unread};
 use super::{Application, Catalog, GitObject, Rollout, Tone, Workload};
 use crate::{
     data::{Query, Visit},
@@ -72,6 +74,8 @@ pub struct Alarm {
     pub rollout: Option<Arc<Rollout>>,
     /// A command that helps, and that the user may run. Often empty.
     pub command: String,
+    /// The subject is on clusters, and kogge has not deployed it.
+    pub is_foreign: bool,
 }
 
 impl Alarm {
@@ -84,6 +88,7 @@ impl Alarm {
             stage: String::new(),
             rollout: None,
             command: String::new(),
+            is_foreign: false,
         }
     }
 }

@@ -43,10 +43,6 @@ impl Application {
         self.owners.iter().find_map(|it| it.source.as_ref())
     }
 
-    pub fn tone(&self) -> Tone {
-        self.change.iter().map(|it| it.tone).fold(self.status.tone, Tone::max)
-    }
-
     pub fn status_on(&self, cluster: &OnCluster) -> Status {
         match cluster.state {
             _ if cluster.message == instances::SUSPENDED => Status::new(Tone::Idle, "suspended"),

@@ -52,7 +52,8 @@ impl Catalog {
 
     /// The state of a change that has not reached all clusters of a workload.
     pub fn change_of(&self, workload: &Workload) -> Option<Status> {
-        let owner = self.owner_of(workload.key()).filter(|_| !workload.is_template());
+        let is_of_instances = !workload.is_template() && workload.foreign.is_none();
+        let owner = self.owner_of(workload.key()).filter(|_| is_of_instances);
         let waits = workload.shares().iter().any(|it| it.is_behind)
             || owner.and_then(|it| self.parent_of(it)).is_some_and(|it| it.is_waiting);
         waits.then(|| change(self.rollout_of_workload(workload), &workload.status))

@@ -4,6 +4,7 @@ mod alertmanager;
 mod clouds;
 mod cluster_api;
 mod conformance;
+mod flux;
 mod ginkgo;
 mod grpc;
 mod inputs;
@@ -48,6 +49,8 @@ enum Judge {
     Operators,
     /// The real Gatekeeper on a cluster, as a webhook of the hub. Needs root and Go
     Gatekeeper,
+    /// Flux's real kustomize-controller is Ready while pods crash, and kogge names the cause. Needs root and Go
+    Flux,
     /// The real Velero and MinIO: data returns after a deleted namespace and a lost cluster. Needs root and Go
     Volumes,
     /// The conformance suite of the Multi-Cluster Services API, and a loss without the hub. Needs root and Go
@@ -130,6 +133,10 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Judge::Dns => {
             tests.env("KOGGE_EXTERNAL_DNS", traffic::external_dns()?);
             "traffic::dns::"
+        }
+        Judge::Flux => {
+            tests.env("KOGGE_FLUX", flux::controller()?);
+            "other_tools::"
         }
         Judge::Gatekeeper => {
             tests.env("KOGGE_GATEKEEPER", gatekeeper()?);

@@ -17,6 +17,8 @@ mod machine;
 mod main_job;
 #[cfg(feature = "judge")]
 mod operators;
+#[cfg(feature = "judge")]
+mod other_tools;
 mod pool;
 #[cfg(feature = "judge")]
 mod traffic;

@@ -31,6 +31,12 @@ pub fn is_hub(name: &str) -> bool {
     name.starts_with(HUB_PREFIX)
 }
 
+/// Whether the `gitVersion` of an API server is that of a hub. Kinds prove nothing, since a cluster
+/// may have Karmada's CRDs.
+pub fn is_hub_version(git_version: &str) -> bool {
+    git_version.ends_with("+kogge")
+}
+
 /// The limit of Karmada. An existing cluster is checked too when it joins again, so a lower limit
 /// would lock out clusters with longer names.
 const MAX_CLUSTER_NAME: usize = 48;

@@ -35,7 +35,7 @@ pub use kogge_sync::takeover::mentions_deployer;
 pub use object::{Location, Object, title};
 pub use packed::Packed;
 pub use report::{Effect, ExceptionState, ExceptionUse, Gap, Occurrence, Problem, Report, report};
-pub use route::Route;
+pub use route::{OwnContext, Route};
 pub use rule::{Group, Rule, find as find_rule};
 pub use snapshot::{Cluster, Snapshot, Target, Unread};
 pub use trim::trim;

@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::kinds::POD;
 use crate::object::Object;
 use crate::packed::{List, Packed};
-use crate::route::Route;
+use crate::route::{OwnContext, Route};
 use crate::typed::Typed;
 
 /// Everything that rules may read.
@@ -22,12 +22,15 @@ pub struct Snapshot {
     pub now: Timestamp,
     /// The clusters, sorted by name. Manifests are one cluster with [`Target::Manifests`].
     pub clusters: Vec<Cluster>,
-    /// The hub's own objects: templates, bindings, Kustomizations. Manifests have no hub.
+    /// The hub's own objects: templates, bindings, Kustomizations. Manifests and plain contexts
+    /// have no hub.
     pub hub: Option<Cluster>,
     /// The only namespace in which kinds with namespaces were read. `None` stands for all.
     pub namespace: Option<String>,
     /// The reason why `clusters` may be incomplete.
     pub unlisted: Option<Unread>,
+    /// Whether a report unpacks one cluster at a time, and not one on each core.
+    pub saves_memory: bool,
     /// The settings and facts that only one group of rules reads. See [`Snapshot::input`].
     pub inputs: Vec<Arc<dyn Any + Send + Sync>>,
 }
@@ -54,6 +57,8 @@ pub struct Cluster {
     pub labels: Labels,
     pub ready: bool,
     pub route: Route,
+    /// The reason why nothing is known of a plain context. No rule runs on it then.
+    pub outage: Option<Unread>,
     /// The kinds that could not be read.
     pub unread: BTreeMap<Kind, Unread>,
     /// The objects by kind and group.
@@ -74,6 +79,11 @@ impl Cluster {
     /// Returns a ready cluster without objects.
     pub fn new(name: &str, target: Target) -> Self {
         Self { name: name.to_owned(), target, ready: true, ..Self::default() }
+    }
+
+    /// Returns the reader's context, if the cluster was read without a hub.
+    pub fn own_context(&self) -> Option<&OwnContext> {
+        if let Route::Direct(own) = &self.route { Some(own) } else { None }
     }
 
     /// Adds objects of any kinds. Each call sorts, so add many at once.
@@ -151,6 +161,11 @@ impl Cluster {
         self.lists().flatten()
     }
 
+    /// Visits the objects of all kinds, and keeps none of them unpacked.
+    pub fn visit(&self, visit: &mut dyn FnMut(&Object)) {
+        self.objects.values().flat_map(BTreeMap::values).for_each(|it| it.visit(visit));
+    }
+
     /// Returns the objects of each kind.
     pub(crate) fn lists(&self) -> impl Iterator<Item = &[Object]> {
         self.objects.values().flat_map(BTreeMap::values).map(List::objects)
@@ -186,6 +201,11 @@ impl Snapshot {
 
     pub fn input<T: Any>(&self) -> Option<&T> {
         self.inputs.iter().find_map(|it| it.downcast_ref())
+    }
+
+    /// Whether the clusters are plain contexts of a kubeconfig.
+    pub fn is_direct(&self) -> bool {
+        self.clusters.first().is_some_and(|it| it.own_context().is_some())
     }
 
     pub fn cluster(&self, name: &str) -> Option<&Cluster> {

@@ -7,6 +7,7 @@ use std::{
 
 use kogge_model::{
     Labels, PodSpec, Quantity, add_aliases, json::items, labels_of, object::is_ready,
+    shell::Command,
 };
 use serde_json::{Value, json};
 
@@ -31,6 +32,8 @@ pub struct Fleet {
 pub struct Cluster {
     /// The inputs that could not be read, with the reason.
     pub gaps: BTreeMap<Gap, String>,
+    /// kubectl's flags for the user's own context, if the cluster was read without a hub.
+    pub own_context: Option<Command>,
     pub(crate) usage: Usage,
     pub(crate) nodes: BTreeMap<String, Node>,
     /// By namespace and name.

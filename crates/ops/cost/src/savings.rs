@@ -172,7 +172,9 @@ fn instruction(
     changes: &[Change],
     is_partial: bool,
 ) -> (String, Option<String>) {
-    if is_partial && instance.controller.is_managed {
+    let own_context = instance.inventory.own_context.as_ref();
+    // Plain contexts may be only some of the clusters on which kogge runs the workload.
+    if (is_partial || own_context.is_some()) && instance.controller.is_managed {
         return (UNMEASURED.to_owned(), None);
     }
     let requests: Vec<_> =
@@ -184,7 +186,8 @@ fn instruction(
     let (sentence, context) = if instance.controller.is_managed {
         ("Change it at the hub, for all its clusters:", Command::default())
     } else {
-        ("Change it on the cluster:", command!(" --context {}", context_of(instance.cluster)))
+        let through_hub = || command!(" --context {}", context_of(instance.cluster));
+        ("Change it on the cluster:", own_context.cloned().unwrap_or_else(through_hub))
     };
     let workload = &instance.pod.workload;
     let command = command!(

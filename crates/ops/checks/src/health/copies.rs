@@ -35,7 +35,13 @@ pub const NO_COPY: Rule = Rule {
 fn without_copy(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let claims: Vec<&Object> =
         cluster.all(VOLUME_CLAIM).iter().filter(|it| needs_copy(it)).collect();
-    let Some(hub) = snapshot.hub.as_ref().filter(|_| !claims.is_empty()) else { return Vec::new() };
+    if claims.is_empty() {
+        return Vec::new();
+    }
+    let Some(hub) = &snapshot.hub else {
+        let reason = "A PVC does not show whether a backup has its data.";
+        return vec![Finding::manual(reason, "Look for each PVC in your backup tool.")];
+    };
     if let Some(unread) = hub.unread.get(&BACKUP) {
         // The roles of a team cannot read Backups, and its check must still be able to pass.
         return vec![Finding {

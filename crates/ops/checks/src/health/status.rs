@@ -5,7 +5,7 @@ use kogge_model::{json::text, object::condition, well_known::MANAGED_LABEL};
 pub use kogge_sync::fault::{PROVISION, SETTLE, START, excerpt};
 use serde_json::Value;
 
-use crate::{Command, Finding, Fix, Group, Object, Rule, Severity, Target};
+use crate::{Cluster, Command, Finding, Fix, Group, Object, Rule, Severity, Target};
 
 /// A fault that has passed is reported for this long.
 pub const RECENT: SignedDuration = SignedDuration::from_hours(1);
@@ -73,8 +73,9 @@ pub fn described(object: &Object, message: impl Into<String>) -> Finding {
 }
 
 /// Returns the kubectl command that creates an object for `user`. It runs on the hub if kogge
-/// manages `user`, so that it fixes all clusters.
-pub fn create_for(user: Option<&Object>, arguments: &[&str]) -> Fix {
+/// manages `user` and the reader has a hub, so that it fixes all clusters.
+pub fn create_for(cluster: &Cluster, user: Option<&Object>, arguments: &[&str]) -> Fix {
+    let user = user.filter(|_| cluster.own_context().is_none());
     let words = ["kubectl", "create"].iter().chain(arguments);
     Fix::Run(if user.is_some_and(|it| it.label(MANAGED_LABEL) == Some("true")) {
         Command::line(words)

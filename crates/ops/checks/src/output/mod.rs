@@ -21,6 +21,8 @@ pub fn json(report: &Report) -> String {
     struct Document<'a> {
         summary: Value,
         clusters: &'a [String],
+        #[serde(skip_serializing_if = "<[String]>::is_empty")]
+        unreached: &'a [String],
         problems: &'a [Problem],
         not_assessable: &'a [Gap],
         passed: Vec<&'a str>,
@@ -37,6 +39,7 @@ pub fn json(report: &Report) -> String {
             "excepted": report.excepted(),
         }),
         clusters: &report.clusters,
+        unreached: &report.unreached,
         problems: &report.problems,
         not_assessable: &report.not_assessable,
         passed: report.passed.iter().map(|it| it.id).collect(),

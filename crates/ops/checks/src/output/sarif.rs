@@ -26,7 +26,7 @@ pub fn sarif(report: &Report) -> String {
             "rules": report.rules.iter().map(|it| descriptor(it)).collect::<Value>(),
         }},
         "invocations": [{
-            "executionSuccessful": report.errors.is_empty(),
+            "executionSuccessful": report.errors.is_empty() && report.unreached.is_empty(),
             "toolExecutionNotifications": errors.chain(warnings).collect::<Value>(),
         }],
     });

@@ -15,11 +15,12 @@ use crate::{
     title,
 };
 
-const LIMITS: [&str; 3] = [
+const LIMITS: [&str; 2] = [
     "Authorizers other than RBAC (Node, webhooks, a cloud's IAM), and admission that refuses a request.",
     "The members of a group, since the identity provider has them.",
-    "Ways of several steps, such as from a pod to its node, or from a workload on the hub to a cluster.",
 ];
+const STEPS: &str = "Ways of several steps, such as from a pod to its node.";
+const STEPS_WITH_HUB: &str = "Ways of several steps, such as from a pod to its node, or from a workload on the hub to a cluster.";
 
 pub fn who_can(snapshot: &Snapshot, request: &Request) -> Answer {
     let mut request = request.clone();
@@ -27,7 +28,8 @@ pub fn who_can(snapshot: &Snapshot, request: &Request) -> Answer {
     if (request.group.as_str(), request.resource.as_str()) == ("", "namespaces") {
         request.namespace.clone_from(&request.name);
     }
-    let mut answer = Answer::new(snapshot, &LIMITS);
+    let steps = if snapshot.hub.is_some() { STEPS_WITH_HUB } else { STEPS };
+    let mut answer = Answer::new(snapshot, &[&LIMITS[..], &[steps]].concat());
     let mut tables = [
         Table::new(
             "allowed",

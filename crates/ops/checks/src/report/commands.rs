@@ -96,6 +96,9 @@ impl Site<'_> {
                     None,
                 )
             }
+            Origin::Hub if self.cluster.own_context().is_some() => {
+                (format!("Change its manifest, since kogge reverts changes here. {patch}"), None)
+            }
             Origin::Hub if self.cluster.target == Target::Cluster => {
                 let note = if self.finding.fix == Fix::Delete {
                     "kogge restores it on a cluster. Deleting it on the hub deletes it from all clusters."

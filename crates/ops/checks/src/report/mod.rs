@@ -42,6 +42,7 @@ pub fn report(snapshot: &Snapshot, rules: &[&'static Rule], exceptions: &Excepti
     let targets: Vec<&Cluster> = snapshot.clusters.iter().chain(&snapshot.hub).collect();
     let (mut run, folds) = turns::in_turns(
         &targets,
+        if snapshot.saves_memory { 1 } else { turns::MAX_THREADS },
         (run, Folds::new(snapshot)),
         |cluster| {
             // The hub stays unpacked, since the findings of all clusters read it.
@@ -63,9 +64,11 @@ pub fn report(snapshot: &Snapshot, rules: &[&'static Rule], exceptions: &Excepti
     }
     let clean = rules.iter().copied().filter(|it| !run.flagged.contains(it.id));
     let (passed, skipped) = clean.partition(|it| run.ran.contains_key(it.id));
+    let unreached = snapshot.clusters.iter().filter(|it| it.outage.is_some());
     Report {
         rules: rules.to_vec(),
         clusters: snapshot.clusters.iter().filter_map(cluster_name).collect(),
+        unreached: unreached.map(|it| it.name.clone()).collect(),
         problems: folds.problems(),
         exceptions: run.exception_uses(),
         not_assessable: gaps(run.gaps),
@@ -155,7 +158,8 @@ impl<'a> Run<'a> {
 
 /// Runs a rule, or returns the reason why it cannot run.
 fn findings(snapshot: &Snapshot, rule: &Rule, cluster: &Cluster) -> Result<Vec<Finding>, Unread> {
-    if let Some(unread) = rule.needs.iter().find_map(|it| cluster.unread.get(it)) {
+    let lacking = rule.needs.iter().find_map(|it| cluster.unread.get(it));
+    if let Some(unread) = cluster.outage.as_ref().or(lacking) {
         return Err(unread.clone());
     }
     let mut findings = (rule.check)(snapshot, cluster);

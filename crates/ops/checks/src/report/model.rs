@@ -1,6 +1,9 @@
 //! The result of a check, with the sentences that the command and the console show.
 
-use kogge_model::{ObjectKey, text::count};
+use kogge_model::{
+    ObjectKey,
+    text::{count, list},
+};
 use serde::{Serialize, Serializer};
 
 use crate::exceptions::Exception;
@@ -8,12 +11,16 @@ use crate::finding::Severity;
 use crate::object::Location;
 use crate::rule::Rule;
 
+const MOST_NAMED: usize = 20;
+
 #[derive(Debug, Clone, Default)]
 pub struct Report {
     /// The selected rules.
     pub rules: Vec<&'static Rule>,
     /// The selected clusters, without the hub.
     pub clusters: Vec<String>,
+    /// The plain contexts among `clusters` on which no rule could run.
+    pub unreached: Vec<String>,
     /// The problems, by severity, then by the number of clusters, then by that of findings.
     pub problems: Vec<Problem>,
     pub not_assessable: Vec<Gap>,
@@ -144,7 +151,11 @@ impl Report {
             self.count(Severity::Info),
         );
         if !self.clusters.is_empty() {
-            text += &format!(" in {}", count(self.clusters.len(), "cluster"));
+            let all = count(self.clusters.len(), "cluster");
+            text += &match self.unreached.len() {
+                0 => format!(" in {all}"),
+                unreached => format!(" in {} of {all}", self.clusters.len() - unreached),
+            };
         }
         let applicable = count(self.rules.len() - self.skipped.len(), "rule");
         text += &format!(". {} of {applicable} passed", self.passed.len());
@@ -153,6 +164,9 @@ impl Report {
         }
         if self.excepted() > 0 {
             text += &format!(". Exceptions accept {}", count(self.excepted(), "finding"));
+        }
+        if !self.unreached.is_empty() {
+            text += &format!(". Not read: {}", list(&self.unreached, MOST_NAMED));
         }
         if !self.errors.is_empty() {
             text += &format!(". {} could not be read", count(self.errors.len(), "file"));

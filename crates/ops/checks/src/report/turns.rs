@@ -5,11 +5,12 @@ use std::sync::{Mutex, mpsc::channel};
 use std::thread;
 
 /// Each thread has one cluster in memory.
-const MAX_THREADS: usize = 8;
+pub(super) const MAX_THREADS: usize = 8;
 
-/// Calls `prepare` for the items on all cores, and `fold` for one after the other.
+/// Calls `prepare` for the items on at most `threads` cores, and `fold` for one after the other.
 pub(super) fn in_turns<'a, T: Sync, Prepared, State: Send>(
     items: &'a [T],
+    threads: usize,
     state: State,
     prepare: impl Fn(&'a T) -> Prepared + Sync,
     fold: impl Fn(&mut State, &'a T, &mut Prepared) + Sync,
@@ -33,7 +34,7 @@ pub(super) fn in_turns<'a, T: Sync, Prepared, State: Send>(
     };
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
-        for _ in 1..cores.min(MAX_THREADS).min(items.len()) {
+        for _ in 1..cores.min(threads).min(items.len()) {
             scope.spawn(work);
         }
         work();

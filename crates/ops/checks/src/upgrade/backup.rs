@@ -37,6 +37,12 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
         return Some(Obstacle::unread(CHECK, "Backups", unread));
     }
     let create = command!("kogge backup create --cluster {}", cluster.name);
+    let is_direct = cluster.own_context().is_some();
+    if is_direct && !has_velero {
+        let message = "The cluster has no Velero, and kogge sees no other backups.".to_owned();
+        let advice = "If you have a recent backup, add --accept backup.";
+        return Some(Obstacle::new(Level::NotAssessable, CHECK, message, advice));
+    }
     if by_hub.is_empty() && !has_velero {
         let message = "Neither the hub nor Velero has a Backup of the cluster.".to_owned();
         let advice = format!("If you have another backup, add --accept backup. Else run: {create}");
@@ -48,13 +54,18 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
         }
         None => "No Backup of the cluster has completed with any object.".to_owned(),
     };
-    let obstacle = Obstacle::new(Level::Blocker, CHECK, message, &format!("Run: {create}"));
+    let advice = if is_direct {
+        "Create a Backup with Velero.".to_owned()
+    } else {
+        format!("Run: {create}")
+    };
+    let obstacle = Obstacle::new(Level::Blocker, CHECK, message, &advice);
     let show = if by_hub.is_empty() {
         Command::kubectl(["get", &BACKUP.qualified_plural(), "-A"])
     } else {
         Command::line(["kogge", "backup", "list"])
     };
-    Some(obstacle.shown_by(Some(&cluster.name), &show))
+    Some(obstacle.shown_by(cluster, &show))
 }
 
 fn completion(backup: &Object) -> Option<Timestamp> {

@@ -43,7 +43,7 @@ fn webhooks(cluster: &Cluster) -> Vec<Obstacle> {
             let message = format!("Webhook {} of {} {fault}.", text(&hook["name"]), title(&key));
             let show = Command::on("get", &key, &["-o", "yaml"]);
             let obstacle = Obstacle::new(level, WEBHOOKS.name, message, advice);
-            found.push(obstacle.shown_by(Some(&cluster.name), &show));
+            found.push(obstacle.shown_by(cluster, &show));
         }
     }
     found
@@ -101,10 +101,7 @@ fn stored_versions(cluster: &Cluster) -> Vec<Obstacle> {
         );
         let advice = "Migrate the objects before you upgrade their operator.";
         let show = Command::on("get", &key, &["-o", "jsonpath={.status.storedVersions}"]);
-        Some(
-            Obstacle::new(Level::Warning, STORED.name, message, advice)
-                .shown_by(Some(&cluster.name), &show),
-        )
+        Some(Obstacle::new(Level::Warning, STORED.name, message, advice).shown_by(cluster, &show))
     };
     cluster.all(kinds::CRD).iter().filter_map(check).collect()
 }

@@ -9,13 +9,17 @@ use super::{
     waves::waves,
 };
 
+const ONE_AT_A_TIME: &str = "Each wave has one cluster, in the order of their names, since contexts \
+    do not show which clusters share a workload. Start with the least important one.";
+
 pub fn decide(observed: &Observed, options: &Options) -> Plan {
     let plan = |cluster: &State| {
         let is_canary = options.position(options.ring(cluster)) == Some(0);
         let (to, reasons) = choose(observed, cluster, options.to, is_canary);
         let name = cluster.name.clone();
         let from = cluster.version;
-        ClusterPlan { name, from, to, reasons, steps: steps(cluster, to, options) }
+        let steps = steps(cluster, observed.contexts.get(&name), to, options);
+        ClusterPlan { name, from, to, reasons, steps }
     };
     let clusters: Vec<ClusterPlan> = observed.clusters.iter().map(plan).collect();
     let rings = observed.clusters.iter().map(|it| options.ring(it));
@@ -28,10 +32,10 @@ pub fn decide(observed: &Observed, options: &Options) -> Plan {
     });
     let mut obstacles = observed.obstacles.clone();
     options.accept(&mut obstacles);
-    Plan {
-        warnings: observed.tables.warnings(clusters.iter().map(|it| it.to).max(), observed.today),
-        obstacles,
-        waves: waves(&upgraded, observed.groups.as_ref(), options),
-        clusters,
+    let mut warnings =
+        observed.tables.warnings(clusters.iter().map(|it| it.to).max(), observed.today);
+    if !observed.contexts.is_empty() && upgraded.len() > 1 {
+        warnings.push(ONE_AT_A_TIME.to_owned());
     }
+    Plan { warnings, obstacles, waves: waves(&upgraded, observed, options), clusters }
 }

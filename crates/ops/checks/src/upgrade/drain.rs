@@ -79,7 +79,7 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
         } else {
             return None;
         };
-        Some(obstacle.shown_by(Some(&cluster.name), &Command::on("get", &key, &[])))
+        Some(obstacle.shown_by(cluster, &Command::on("get", &key, &[])))
     };
     cluster.all(kinds::DISRUPTION_BUDGET).iter().filter_map(check).collect()
 }
@@ -116,7 +116,7 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
         );
         let advice = "Delete a budget, or narrow its selector.";
         let obstacle = Obstacle::new(Level::Blocker, BUDGETS.name, message, advice);
-        obstacle.shown_by(Some(&cluster.name), &Command::on("describe", budgets[0], &[]))
+        obstacle.shown_by(cluster, &Command::on("describe", budgets[0], &[]))
     };
     pods.into_iter().filter(|(selecting, _)| selecting.len() > 1).map(to_obstacle).collect()
 }
@@ -130,7 +130,8 @@ struct Load {
 
 fn loads(cluster: &Cluster) -> BTreeMap<String, Load> {
     let mut loads = BTreeMap::<_, Load>::new();
-    let pods = cluster.all(kinds::POD).iter().filter_map(|it| Pod::from_value(it).ok());
+    // A clone frees its parsed JSON at once.
+    let pods = cluster.all(kinds::POD).iter().filter_map(|it| Pod::from_value(&it.clone()).ok());
     for pod in pods.filter(|it| it.phase != Phase::Finished) {
         let Some(node) = pod.node.clone() else { continue };
         let load = loads.entry(node).or_default();
@@ -175,7 +176,7 @@ fn headroom(cluster: &Cluster) -> Vec<Obstacle> {
         );
         let advice = "Add a node before the drain, unless your provider or autoscaler does.";
         let obstacle = Obstacle::new(Level::Warning, HEADROOM.name, message, advice);
-        Some(obstacle.shown_by(Some(&cluster.name), &Command::kubectl(["describe", "nodes"])))
+        Some(obstacle.shown_by(cluster, &Command::kubectl(["describe", "nodes"])))
     };
     nodes.iter().filter_map(check).collect()
 }

@@ -11,7 +11,7 @@ use super::{
     plan::{Level, Obstacle},
 };
 use crate::{
-    Cluster, Command, Snapshot, kinds, title,
+    Cluster, Command, OwnContext, Snapshot, kinds, title,
     versions::{self, ApiUse, Minor, Source, Tables, Usage},
 };
 
@@ -44,6 +44,8 @@ pub struct Observed {
     /// region. `None` if they are unknown.
     pub(super) groups: Option<Groups>,
     pub(super) obstacles: Vec<Obstacle>,
+    /// The reader's context of each cluster. Empty with a hub.
+    pub(super) contexts: BTreeMap<String, OwnContext>,
 }
 
 pub(super) type Groups = BTreeMap<BTreeSet<String>, String>;
@@ -91,17 +93,19 @@ pub fn observe(snapshot: &Snapshot) -> Observed {
             None => obstacles.push(Obstacle::unread(
                 "version",
                 &cluster.name,
-                &versions::unknown_version(),
+                &versions::unknown_version(cluster),
             )),
         }
     }
+    let context = |it: &Cluster| Some((it.name.clone(), it.own_context()?.clone()));
     Observed {
         today: versions::today(snapshot),
         tables: input.tables.clone(),
         clusters,
         versions: versions::fleet_versions(snapshot).collect(),
-        groups: unknown.is_none().then(|| groups(hub)),
+        groups: (unknown.is_none() && !snapshot.is_direct()).then(|| groups(hub)),
         obstacles,
+        contexts: snapshot.clusters.iter().filter_map(context).collect(),
     }
 }
 
@@ -141,10 +145,10 @@ fn state(
     let name = &cluster.name;
     let input = versions::input(snapshot);
     let usage = input.clusters.get(name);
-    let own = usage.iter().flat_map(|it| &it.uses).map(|it| (it, Some(name.as_str())));
+    let own = usage.iter().flat_map(|it| &it.uses).map(|it| (it, cluster));
     // An object without a binding can be a dependency on any cluster.
     let reaches = |used: &&ApiUse| placed.get(&used.object).is_none_or(|it| it.contains(name));
-    let uses = own.chain(input.hub.uses.iter().filter(reaches).map(|it| (it, None)));
+    let uses = own.chain(input.hub.uses.iter().filter(reaches).map(|it| (it, hub)));
     let removals = uses.filter_map(|(used, place)| {
         let removed = used.api.removed.or(used.api.is_alpha().then_some(version.next()))?;
         Some((removed, removal(snapshot, used, place)))
@@ -158,7 +162,7 @@ fn state(
     } else {
         let message = "The cluster is not ready, so nothing on it was checked.".to_owned();
         let obstacle = Obstacle::new(Level::Blocker, "ready", message, "Bring it back first.");
-        (vec![obstacle.shown_by(None, &Command::line(["kogge", "doctor"]))], Vec::new())
+        (vec![obstacle.shown_by(hub, &Command::line(["kogge", "doctor"]))], Vec::new())
     };
     State {
         name: name.clone(),
@@ -180,7 +184,7 @@ fn kubelets(cluster: &Cluster) -> Kubelets {
     }
 }
 
-fn removal(snapshot: &Snapshot, used: &ApiUse, cluster: Option<&str>) -> Obstacle {
+fn removal(snapshot: &Snapshot, used: &ApiUse, place: &Cluster) -> Obstacle {
     let tables = &versions::input(snapshot).tables;
     let fate = tables.fate(&used.api, versions::today(snapshot));
     let evidence = used.evidence(versions::revision(snapshot, used));
@@ -193,8 +197,7 @@ fn removal(snapshot: &Snapshot, used: &ApiUse, cluster: Option<&str>) -> Obstacl
         _ => (Level::Blocker, format!("{}: {fate}. {evidence}", title(&used.object))),
     };
     let advice = format!("{} {}", tables.advice(&used.api), used.action());
-    Obstacle::new(level, REMOVED, message, &advice)
-        .shown_by(cluster, &used.show(cluster.unwrap_or_default()))
+    Obstacle::new(level, REMOVED, message, &advice).shown_by(place, &used.show(place))
 }
 
 fn unread(usage: &Usage, place: &str) -> Vec<Obstacle> {

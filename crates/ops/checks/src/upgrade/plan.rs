@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use kogge_model::text::count;
 use serde::Serialize;
 
-use crate::{Command, Unread, versions::Minor};
+use crate::{Cluster, Command, Target, Unread, versions::Minor};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Plan {
-    /// Sentences on tables that are too old.
+    /// Sentences on tables that are too old, and on facts that plain contexts lack.
     pub warnings: Vec<String>,
     /// The obstacles that belong to no step.
     pub obstacles: Vec<Obstacle>,
@@ -171,8 +171,12 @@ impl Obstacle {
         Self::new(Level::NotAssessable, check, message, &unread.fix)
     }
 
-    /// `context` is the name of a cluster, or `None` for the hub.
-    pub(super) fn shown_by(self, context: Option<&str>, command: &Command) -> Self {
-        Self { show: Some(command.in_context(context)), ..self }
+    /// `place` is a cluster, or the hub.
+    pub(super) fn shown_by(self, place: &Cluster, command: &Command) -> Self {
+        let line = match place.own_context() {
+            Some(own) => command.with_flag(&own.flags()),
+            None => command.in_context((place.target != Target::Hub).then_some(&*place.name)),
+        };
+        Self { show: Some(line), ..self }
     }
 }

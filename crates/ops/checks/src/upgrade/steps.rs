@@ -10,7 +10,7 @@ use super::{
     options::Options,
     plan::{Part, Step},
 };
-use crate::versions::Minor;
+use crate::{OwnContext, versions::Minor};
 
 /// Nodes are upgraded as seldom as the policy allows, since that moves every pod. If their
 /// versions are unknown, the plan starts with them.
@@ -35,7 +35,8 @@ fn order(from: Minor, kubelets: Kubelets, to: Minor) -> Vec<(Part, Minor)> {
     steps
 }
 
-pub fn steps(cluster: &State, to: Minor, options: &Options) -> Vec<Step> {
+/// `own` is the reader's context of a cluster without a hub.
+pub fn steps(cluster: &State, own: Option<&OwnContext>, to: Minor, options: &Options) -> Vec<Step> {
     let mut start = Some(&cluster.start);
     let mut drain = Some(&cluster.drain);
     let to_step = |(part, version)| {
@@ -48,28 +49,38 @@ pub fn steps(cluster: &State, to: Minor, options: &Options) -> Vec<Step> {
         }
         options.accept(&mut obstacles);
         obstacles.sort();
-        Step { part, version, obstacles, gate: gate(&cluster.name, part, version) }
+        Step { part, version, obstacles, gate: gate(&cluster.name, own, part, version) }
     };
     order(cluster.version, cluster.kubelets, to).into_iter().map(to_step).collect()
 }
 
-/// The commands use the context of the hub.
-fn gate(cluster: &str, part: Part, version: Minor) -> Vec<String> {
-    let nodes = format!("kogge.dev/cluster={cluster}");
+/// Without `own`, the commands use the context of the hub.
+fn gate(cluster: &str, own: Option<&OwnContext>, part: Part, version: Minor) -> Vec<String> {
+    let kubectl = command!("kubectl{}", own.map(OwnContext::flags).unwrap_or_default());
+    let path = |name: &str| match own {
+        Some(_) => format!("/{name}"),
+        None => format!("/clusters/{cluster}/{name}"),
+    };
+    let selector = own.is_none().then(|| command!(" -l kogge.dev/cluster={}", cluster));
     let version = version.to_string();
     let commands = match part {
         Part::ControlPlane => [
-            command!("kubectl get --raw /clusters/{}/version | grep -F '\"v{}.'", cluster, version),
-            command!("kubectl get --raw /clusters/{}/readyz", cluster),
+            command!("{} get --raw {} | grep -F '\"v{}.'", kubectl, path("version"), version),
+            command!("{} get --raw {}", kubectl, path("readyz")),
         ],
         Part::Nodes => [
-            command!("kubectl wait nodes -l {} --for=condition=Ready --timeout=10m", nodes),
+            command!(
+                "{} wait nodes{} --for=condition=Ready --timeout=10m",
+                kubectl,
+                selector.clone().unwrap_or_else(|| command!(" --all"))
+            ),
             // The exit status is 1 if the list is empty, or a node is cordoned or has another
             // version.
             command!(
-                "kubectl get nodes -l {} --no-headers | awk '!/ v{}\\./ || /SchedulingDisabled/ \
+                "{} get nodes{} --no-headers | awk '!/ v{}\\./ || /SchedulingDisabled/ \
                  {{bad = 1}} END {{exit bad || !NR}}'",
-                nodes,
+                kubectl,
+                selector.unwrap_or_default(),
                 version
             ),
         ],

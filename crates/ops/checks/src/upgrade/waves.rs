@@ -8,21 +8,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_model::{command, shell::Command};
 
 use super::{
-    observe::Groups,
+    observe::Observed,
     options::Options,
     plan::{ClusterPlan, Wave},
 };
-use crate::versions::Minor;
+use crate::{OwnContext, versions::Minor};
 
 /// The health rules give a pod ten minutes to start. An earlier check would miss new faults.
 const SOAK: &str = "sleep 600";
 
-/// `clusters` are in the order of their rings. Without `groups` each wave has one cluster.
+/// `clusters` are in the order of their rings. Without known groups each wave has one cluster.
 pub fn waves(
     clusters: &[(Option<&str>, &ClusterPlan)],
-    groups: Option<&Groups>,
+    observed: &Observed,
     options: &Options,
 ) -> Vec<Wave> {
+    let groups = observed.groups.as_ref();
     let size = if groups.is_some() { options.wave_size } else { 1 };
     let small: Vec<_> =
         groups.into_iter().flatten().filter(|(group, _)| group.len() <= size).collect();
@@ -53,29 +54,40 @@ pub fn waves(
     }
     let plans = clusters.iter().map(|(_, plan)| (plan.name.as_str(), *plan)).collect();
     for wave in &mut waves {
-        add_gates(wave, &plans, &options.flags);
+        add_gates(wave, &plans, observed, &options.flags);
     }
     waves
 }
 
-fn add_gates(wave: &mut Wave, plans: &BTreeMap<&str, &ClusterPlan>, flags: &[String]) {
-    let mut by_version = BTreeMap::<_, Vec<&str>>::new();
+fn add_gates(
+    wave: &mut Wave,
+    plans: &BTreeMap<&str, &ClusterPlan>,
+    observed: &Observed,
+    flags: &[String],
+) {
+    let mut by_version = BTreeMap::<_, Vec<String>>::new();
     for name in &wave.clusters {
-        by_version.entry(plans[name.as_str()].to).or_default().push(name);
+        by_version.entry(plans[name.as_str()].to).or_default().push(name.clone());
     }
-    let plan = |(to, names): (Minor, Vec<&str>)| {
-        let words = ["--cluster".to_owned(), names.join(",")];
-        let flags = Command::of(words.iter().chain(flags));
+    let select = |names: &[String]| {
+        let own: Vec<_> = names.iter().filter_map(|it| observed.contexts.get(it)).collect();
+        if own.is_empty() {
+            command!(" --cluster {}", names.join(","))
+        } else {
+            OwnContext::selection(&own)
+        }
+    };
+    let flags: Command = flags.iter().map(|it| command!(" {}", it)).collect();
+    let plan = |(to, names): (Minor, Vec<String>)| {
+        let to = to.to_string();
         // A gate must not pass because a check could not read its data.
-        String::from(command!("kogge upgrade plan --strict --to {} {}", to.to_string(), flags))
+        String::from(command!("kogge upgrade plan --strict --to {}{}{}", to, select(&names), flags))
     };
     // A fault that exists before the wave would hide one that the wave causes.
-    let health = String::from(command!("kogge check health --cluster {}", wave.clusters.join(",")));
+    let health = String::from(command!("kogge check health{}", select(&wave.clusters)));
     wave.before = by_version.into_iter().map(plan).chain([health.clone()]).collect();
     let objects = Command::of(wave.clusters.iter().map(|it| format!("cluster/{it}")));
-    wave.after = vec![
-        command!("kubectl wait {} --for=condition=Ready --timeout=10m", objects).into(),
-        SOAK.to_owned(),
-        health,
-    ];
+    let ready = command!("kubectl wait {} --for=condition=Ready --timeout=10m", objects);
+    wave.after.extend(observed.contexts.is_empty().then(|| String::from(ready)));
+    wave.after.extend([SOAK.to_owned(), health]);
 }

@@ -64,11 +64,15 @@ pub fn minor_of(cluster: &Cluster) -> Option<Minor> {
     Minor::of(cluster.version.as_deref()?)
 }
 
-pub fn unknown_version() -> Unread {
-    Unread {
-        reason: "The version of Kubernetes is unknown.".to_owned(),
-        fix: "A cluster reports it when it has connected. To find the cause, an admin can run: kogge doctor".to_owned(),
-    }
+pub fn unknown_version(cluster: &Cluster) -> Unread {
+    let fix = match cluster.own_context() {
+        Some(_) => "Ask an admin for the right to get /version.",
+        None => {
+            "A cluster reports it when it has connected. To find the cause, an admin can run: kogge doctor"
+        }
+    };
+    let reason = "The version of Kubernetes is unknown.".to_owned();
+    cluster.outage.clone().unwrap_or(Unread { reason, fix: fix.to_owned() })
 }
 
 /// The revision that the Kustomization of a template has applied, or an empty text.
@@ -105,7 +109,7 @@ fn uses(snapshot: &Snapshot, cluster: &Cluster, source: Source) -> Vec<Finding> 
         return vec![Finding::not_assessable("The uses of APIs were not read.", "")];
     };
     let Some(version) = running.max(input.to) else {
-        return vec![not_assessable(&unknown_version())];
+        return vec![not_assessable(&unknown_version(cluster))];
     };
     // No client can write through an API that is gone, so such an entry is only history.
     let is_history =
@@ -139,7 +143,7 @@ fn finding(snapshot: &Snapshot, cluster: &Cluster, used: &ApiUse) -> Finding {
     Finding::about(object, &message)
         .shared_cause(message)
         .advice(format!("{} {}", tables.advice(&used.api), used.action()))
-        .show(used.show(&cluster.name))
+        .show(used.show(cluster))
         .fix(Fix::Advice)
 }
 

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use kogge_api::kind;
-use kogge_model::{ObjectKey, json::text};
+use kogge_model::{ObjectKey, command, json::text};
 
 use super::{
     Minor, Support,
     api_rules::{input, minor_of, not_assessable, today, unknown_version},
 };
 use crate::{
-    Cluster, Command, Finding, Fix, Group, Object, Rule, Severity, Snapshot, Target, kinds,
+    Cluster, Command, Finding, Fix, Group, Object, OwnContext, Rule, Severity, Snapshot, Target,
+    kinds,
 };
 
 /// kubectl supports one version older and one newer than its own.
@@ -47,29 +48,41 @@ pub fn kubelet_of(node: &Object) -> Option<Minor> {
     Minor::of(text(&node["status"]["nodeInfo"]["kubeletVersion"]))
 }
 
-/// The version of each cluster of the hub, also of those that the snapshot leaves out.
+/// The version of each plain context, or of each cluster of the hub, also of those that the snapshot
+/// leaves out.
 pub fn fleet_versions(snapshot: &Snapshot) -> impl Iterator<Item = Minor> {
     reported_versions(snapshot).filter_map(Minor::of)
 }
 
 fn reported_versions(snapshot: &Snapshot) -> impl Iterator<Item = &str> {
     let clusters = snapshot.hub.iter().flat_map(|it| it.typed().clusters.values());
-    clusters.map(|it| it.status.kubernetes_version.as_str())
+    let contexts = snapshot.clusters.iter().filter(|it| it.own_context().is_some());
+    let of_contexts = contexts.filter_map(|it| it.version.as_deref());
+    clusters.map(|it| it.status.kubernetes_version.as_str()).chain(of_contexts)
 }
 
 fn with_plan(cluster: &Cluster, object: ObjectKey, message: String) -> Finding {
-    let plan = Command::line(["kogge", "upgrade", "plan", "--cluster", &cluster.name]);
+    let plan = Command::Line(match cluster.own_context() {
+        Some(own) => command!("kogge upgrade plan{}", OwnContext::selection(&[own])),
+        None => command!("kogge upgrade plan --cluster {}", cluster.name),
+    });
     Finding::about(object, &message).shared_cause(message).fix(Fix::Run(plan))
 }
 
 fn on_cluster(cluster: &Cluster, message: String) -> Finding {
+    let show = match cluster.own_context() {
+        Some(_) => Command::kubectl(["version"]),
+        None => Command::line(["kubectl", "get", "clusters"]),
+    };
     with_plan(cluster, kind::CLUSTER.key("", &cluster.name), message)
         .advice("Upgrade the cluster.")
-        .show(Command::line(["kubectl", "get", "clusters"]))
+        .show(show)
 }
 
 fn end_of_life(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
-    let Some(minor) = minor_of(cluster) else { return vec![not_assessable(&unknown_version())] };
+    let Some(minor) = minor_of(cluster) else {
+        return vec![not_assessable(&unknown_version(cluster))];
+    };
     let support = input(snapshot).tables.calendar.support(minor, today(snapshot));
     let message = support.sentence(minor);
     match support {
@@ -83,7 +96,9 @@ fn end_of_life(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 }
 
 fn fleet(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
-    let Some(minor) = minor_of(cluster) else { return vec![not_assessable(&unknown_version())] };
+    let Some(minor) = minor_of(cluster) else {
+        return vec![not_assessable(&unknown_version(cluster))];
+    };
     let selected = snapshot.clusters.iter().filter_map(|it| it.version.as_deref());
     // A fleet has few versions, and this rule runs for each cluster.
     let distinct: BTreeSet<&str> = selected.chain(reported_versions(snapshot)).collect();
@@ -98,7 +113,9 @@ fn fleet(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 }
 
 fn kubelets(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
-    let Some(server) = minor_of(cluster) else { return vec![not_assessable(&unknown_version())] };
+    let Some(server) = minor_of(cluster) else {
+        return vec![not_assessable(&unknown_version(cluster))];
+    };
     let check = |node: &Object| {
         let Some(kubelet) = kubelet_of(node) else {
             let fix = "A kubelet reports it when it starts.";

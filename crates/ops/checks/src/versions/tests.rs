@@ -100,7 +100,7 @@ fn metric_names_requested_apis_once() {
     ];
     let found = in_metrics(&Tables::default().apis, &metrics.concat());
     let show = "kubectl get --raw /clusters/eu-1/metrics | grep requested_deprecated_apis";
-    assert_eq!(found[0].show("eu-1").in_context(Some("eu-1")), show);
+    assert_eq!(found[0].show(&fixture::cluster("").clusters[0]).in_context(Some("eu-1")), show);
     let found: Vec<_> = found.iter().map(|it| (it.api.kind.as_str(), it.api.removed)).collect();
     assert_eq!(found, [("CronJob", Some(Minor(25))), ("things", Some(Minor(50)))]);
 }

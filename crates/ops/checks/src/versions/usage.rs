@@ -13,7 +13,7 @@ use kogge_api::kind;
 use serde_json::Value;
 
 use super::{Api, Apis, Minor, Tables};
-use crate::{Command, Object, Unread, title};
+use crate::{Cluster, Command, Object, Unread, title};
 
 const METRIC: &str = "apiserver_requested_deprecated_apis{";
 /// These field managers are part of Kubernetes, and change their APIs with it.
@@ -214,11 +214,14 @@ impl ApiUse {
     }
 
     /// `cluster` has the use.
-    pub fn show(&self, cluster: &str) -> Command {
+    pub fn show(&self, cluster: &Cluster) -> Command {
         match (self.source, &self.user) {
+            (Source::Request, _) if cluster.own_context().is_some() => {
+                Command::Kubectl(command!("get --raw /metrics | grep requested_deprecated_apis"))
+            }
             (Source::Request, _) => {
                 // With the context of a cluster, `--raw /metrics` would return the hub's metrics.
-                let path = format!("/clusters/{cluster}/metrics");
+                let path = format!("/clusters/{}/metrics", cluster.name);
                 Command::Line(command!(
                     "kubectl get --raw {} | grep requested_deprecated_apis",
                     path

@@ -33,7 +33,7 @@ pub fn usable(user: &User) -> Fact<&Hub> {
 }
 
 fn is_hub(version: &str) -> bool {
-    version.ends_with("+kogge")
+    kogge_model::names::is_hub_version(version)
 }
 
 pub fn checks(user: &User, hub: &Fact<&Hub>) -> Vec<Check> {

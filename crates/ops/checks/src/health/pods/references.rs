@@ -69,9 +69,11 @@ fn creation(cluster: &Cluster, pod: &Object, key: &ObjectKey, kind: Kind) -> (&'
     let arguments = [verb, &[key.name.as_str(), "-n", &key.namespace, &source]].concat();
     (
         "Create it from a directory with a file for each key, or correct its name.",
-        create_for(user, &arguments),
+        create_for(cluster, user, &arguments),
     )
 }
+
+const PROPAGATE: &str = " If the hub has it, set propagateDeps in the policy.";
 
 fn missing_objects(snapshot: &Snapshot, cluster: &Cluster, kind: Kind) -> Vec<Finding> {
     let is_live = |it: &&Object| !fault::has_ended(it) && is_settled(it, SETTLE, snapshot.now);
@@ -92,10 +94,11 @@ fn missing_objects(snapshot: &Snapshot, cluster: &Cluster, kind: Kind) -> Vec<Fi
             (Severity::Error, "It does not exist, and pods cannot start without it.")
         };
         let (advice, fix) = creation(cluster, pod, &key, kind);
+        let on_hub = snapshot.hub.as_ref().map_or("", |_| PROPAGATE);
         Finding::about(key, message)
             .severity(severity)
             .cause("")
-            .advice(format!("{advice} If the hub has it, set propagateDeps in the policy."))
+            .advice(format!("{advice}{on_hub}"))
             .show(Command::on("describe", &pod.key(), &[]))
             .fix(fix)
     };

@@ -113,7 +113,7 @@ fn missing_certificates(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> 
         Some(
             finding
                 .advice("Create the Secret, or repair the issuer that creates it.")
-                .fix(create_for(Some(ingress), &create)),
+                .fix(create_for(cluster, Some(ingress), &create)),
         )
     };
     cluster

@@ -153,6 +153,11 @@ impl Cli {
         matches!(self.command, Command::Agent(_))
     }
 
+    /// Returns whether the command should return freed memory at once, and may be slower for it.
+    pub fn saves_memory(&self) -> bool {
+        self.is_agent() || matches!(&self.command, Command::Console(it) if it.names_contexts())
+    }
+
     /// Returns whether the command runs until it is stopped.
     pub fn serves(&self) -> bool {
         matches!(self.command, Command::Up(_) | Command::Hub(_) | Command::Agent(_))

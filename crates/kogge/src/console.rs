@@ -14,13 +14,15 @@ use kogge_apiserver::{
     serve::{Draining, Extensions, ExtraRoutes, Incoming, Limited},
     status::Failure,
 };
-use kogge_client::{ConnectError, Credentials, kubeconfig_files::Access};
+use kogge_client::{Client, ConnectError, Credentials, kubeconfig_files::Access};
+use kogge_survey::contexts::Contexts;
 use kogge_web::{Connect, Console, Oidc};
-use tokio::task::JoinSet;
+use tokio::{net::TcpListener, task::JoinSet};
 
 use crate::{
     clock,
     serving::{self, Endpoint, Port},
+    trial::Trial,
 };
 
 /// The default port on loopback. The hub and the clusters of `kogge up` have the following ones.
@@ -31,21 +33,43 @@ pub struct Local {
     /// The address of the console, with the one-time key.
     pub url: String,
     _task: JoinSet<()>,
+    _trial: Option<Trial>,
 }
 
 impl Local {
     pub async fn start(access: &Access, port: Port) -> anyhow::Result<Self> {
-        let listener = serving::bind(Ipv4Addr::LOCALHOST.into(), port).await?;
-        let address = listener.local_addr().context("could not read the address of a listener")?;
-        let client = access.client().await?;
-        let namespace = access.namespace.as_deref();
-        let started = Console::for_user(client, namespace, address.port(), clock::now).await;
-        let (console, key) =
-            started.map_err(|it| anyhow!("could not use {}: {it}", access.server()))?;
+        Self::of_hub(access.client().await?, access.namespace.as_deref(), port).await
+    }
+
+    /// `namespace` is that of the user's context.
+    pub async fn of_hub(hub: Client, namespace: Option<&str>, port: Port) -> anyhow::Result<Self> {
+        let (listener, address) = listen(port).await?;
+        let started = Console::for_user(hub, namespace, address.port(), clock::now).await;
+        let (console, key) = started.map_err(|it| anyhow!("could not use the hub: {it}"))?;
+        Ok(Self::serve(console, listener, format!("http://{address}/?key={key}"), None))
+    }
+
+    /// Starts a read-only trial. It waits only briefly for slow contexts.
+    pub async fn of_contexts(contexts: &Contexts, port: Port) -> anyhow::Result<Self> {
+        let (listener, address) = listen(port).await?;
+        let trial = Box::pin(Trial::start(contexts)).await?;
+        let started =
+            Console::for_trial(trial.client(), contexts.clone(), address.port(), clock::now).await;
+        let (console, key) = started.map_err(|it| anyhow!("could not start the trial: {it}"))?;
+        Ok(Self::serve(console, listener, format!("http://{address}/?key={key}"), Some(trial)))
+    }
+
+    fn serve(console: Console, listener: TcpListener, url: String, trial: Option<Trial>) -> Self {
         let mut task = JoinSet::new();
         task.spawn(console.serve_on(listener));
-        Ok(Self { url: format!("http://{address}/?key={key}"), _task: task })
+        Self { url, _task: task, _trial: trial }
     }
+}
+
+async fn listen(port: Port) -> anyhow::Result<(TcpListener, SocketAddr)> {
+    let listener = serving::bind(Ipv4Addr::LOCALHOST.into(), port).await?;
+    let address = listener.local_addr().context("could not read the address of a listener")?;
+    Ok((listener, address))
 }
 
 /// The console at `/ui` of a hub.

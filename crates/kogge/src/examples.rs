@@ -18,6 +18,8 @@ pub const CONSOLE: &str = "\
 Examples:
   kogge console                   The fleet of the current context
   kogge console --context prod    Another fleet
+  kogge console --contexts 'prod-*'
+                                  Your own clusters, read-only and without a hub
   kogge console --no-browser --port 8080
                                   Only print the link, for example behind ssh -L";
 
@@ -162,6 +164,7 @@ pub const CHECK: &str = "\
 Examples:
   kogge check                     All rules on the whole fleet
   kogge check health -n shop      One group of rules in one namespace
+  kogge check --contexts eu,us    Contexts of your kubeconfig, without a hub
   kogge check -k overlays/prod --fail-on warning -o sarif > kogge.sarif
                                   Manifests in CI, without a hub
   kogge check resilience          The effect of losing each cluster, zone and region
@@ -177,6 +180,7 @@ Examples:
 pub const COST: &str = "\
 Examples:
   kogge cost                      The monthly cost of each cluster
+  kogge cost --contexts eu,us     Contexts of your kubeconfig, without a hub
   kogge cost --by workload -n shop --sample 10m
                                   The workloads of a namespace, with their use over ten minutes
   kogge cost --by namespace --prices prices.yaml -o csv";

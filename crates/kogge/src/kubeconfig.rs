@@ -138,7 +138,25 @@ impl Target {
         Ok(access)
     }
 
-    fn load(&self) -> anyhow::Result<&Loaded> {
+    /// Like [`Self::access`], for a command that also works on a single cluster.
+    pub fn any_access(&self) -> anyhow::Result<Access> {
+        self.record(true)?;
+        Ok(Access::read(self.load()?, self.context.as_deref())?)
+    }
+
+    /// The file of `kogge up` hides the user's own clusters. Returns a target with kubectl's files,
+    /// if they `are_wanted`, or if only they have the context.
+    pub fn of_kubectl(&self, are_wanted: bool) -> anyhow::Result<Option<Self>> {
+        let lacking = self.context.as_deref().filter(|it| !self.has_context(it));
+        if self.kubeconfig.is_some() || !are_wanted && lacking.is_none() {
+            return Ok(None);
+        }
+        let with = |loaded| Self { loaded: OnceLock::from(Box::new(loaded)), ..self.clone() };
+        let own = Loaded::find(None, None)?.map(with);
+        Ok(own.filter(|own| lacking.is_none_or(|it| own.has_context(it))))
+    }
+
+    pub fn load(&self) -> anyhow::Result<&Loaded> {
         if let Some(loaded) = self.loaded.get() {
             return Ok(loaded);
         }

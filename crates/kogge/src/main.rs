@@ -36,9 +36,11 @@ mod progress;
 mod replica;
 mod selection;
 mod serving;
+mod source;
 mod stop;
 mod tenancy;
 mod text;
+mod trial;
 mod webhooks;
 
 use std::{io, process::ExitCode};
@@ -54,10 +56,10 @@ fn main() -> ExitCode {
     }
     kogge_identity::jwt::use_clock(clock::now);
     let cli = cli::Cli::of(cli::with_target_last(plugin::arguments().into_iter().collect()));
-    if cli.is_agent()
+    if cli.saves_memory()
         && let Err(error) = memory::return_freed_memory()
     {
-        return failed(&anyhow::Error::new(error).context("could not start the agent"));
+        return failed(&anyhow::Error::new(error).context("could not start"));
     }
     cli.log();
     raise_open_file_limit();

@@ -1,4 +1,4 @@
-//! Shows on a terminal that long work goes on.
+//! Shows that long work goes on.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -27,4 +27,20 @@ pub async fn show<T>(label: &str, work: impl Future<Output = T>) -> T {
         std::eprint!("\r\x1b[K");
     }
     result
+}
+
+/// Runs `work`, and prints its `state` every few seconds, also without a terminal. It prints whole
+/// lines, which overwrite no prompt of a credential plugin.
+pub async fn lines<T>(state: impl Fn() -> Option<String>, work: impl Future<Output = T>) -> T {
+    let mut work = std::pin::pin!(work);
+    let mut pause = 3 * SECOND;
+    loop {
+        tokio::select! {
+            result = &mut work => return result,
+            () = sleep(pause) => pause = 5 * SECOND,
+        }
+        if let Some(line) = state() {
+            eprintln!("{line}");
+        }
+    }
 }

@@ -26,6 +26,10 @@ pub struct Clusters {
 }
 
 impl Clusters {
+    pub fn is_set(&self) -> bool {
+        !self.terms.is_empty()
+    }
+
     /// Returns names and patterns of names. None stands for all clusters.
     pub async fn patterns(&self, access: &Access, hub: &Client) -> anyhow::Result<Vec<String>> {
         resolve(hub, if self.terms.is_empty() { access.cluster.as_slice() } else { &self.terms })

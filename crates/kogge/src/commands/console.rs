@@ -1,16 +1,21 @@
-//! `kogge console`: serves the console of a hub on this machine.
+//! `kogge console`: serves the console of a hub, or of plain contexts, on this machine.
 
 use std::{
     io::{self, IsTerminal as _, Write},
     process::Stdio,
 };
 
-use tokio::process::Command;
+use kogge_survey::FleetSource;
+use tokio::{
+    process::Command,
+    signal::unix::{SignalKind, signal},
+};
 
 use crate::{
     console::{Local, PORT},
     kubeconfig::Target,
     serving::Port,
+    source::{self, Names},
     stop::Stop,
 };
 
@@ -18,6 +23,9 @@ use crate::{
 ///
 /// Serves the console on 127.0.0.1 until Ctrl-C, with the rights of your kubeconfig. The printed
 /// link works once: it gives one browser a cookie.
+///
+/// With --contexts, or a context whose server is no hub, it is a read-only trial: it installs nothing,
+/// sends no write to the clusters, and keeps nothing after its end.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Port to listen on [default: 6442, or a free one if that is taken]
@@ -27,19 +35,39 @@ pub struct Args {
     #[arg(long)]
     no_browser: bool,
     #[command(flatten)]
+    contexts: source::Flags,
+    #[command(flatten)]
     target: Target,
+}
+
+impl Args {
+    pub fn names_contexts(&self) -> bool {
+        self.contexts.is_set()
+    }
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let port = args.port.map_or(Port::Preferred(PORT), Port::Exact);
-    let console = Local::start(&args.target.access()?, port).await?;
+    let fleet = args.contexts.open(&args.target, Names::Short, source::TIMEOUT).await?;
+    // A trial has a temporary directory to remove, also when its terminal closes.
+    let mut hangup = fleet.is_direct().then(|| signal(SignalKind::hangup())).transpose()?;
     let mut stop = Stop::listen()?;
+    let console = match &fleet.source {
+        FleetSource::Hub(hub) => {
+            Local::of_hub(hub.clone(), fleet.namespace.as_deref(), port).await?
+        }
+        FleetSource::Contexts(contexts) => Local::of_contexts(contexts, port).await?,
+    };
+    fleet.print_notes();
     writeln!(out, "console  {}\nThe link works once. Ctrl-C stops the console.", console.url)?;
     out.flush()?;
     if !args.no_browser && io::stdout().is_terminal() {
         open_browser(&console.url);
     }
-    stop.requested().await;
+    tokio::select! {
+        () = stop.requested() => {}
+        Some(()) = async { hangup.as_mut()?.recv().await } => {}
+    }
     Ok(())
 }
 

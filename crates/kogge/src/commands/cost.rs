@@ -20,7 +20,8 @@ use crate::{
     kubeconfig::Target,
     output::{self, TEXT_ALIASES},
     progress,
-    selection::{self, Clusters},
+    selection::Clusters,
+    source::{self, Names},
 };
 
 const LONGEST_SAMPLE: Duration = Duration::from_hours(24);
@@ -44,6 +45,8 @@ pub struct Args {
     prices: Option<PathBuf>,
     #[command(flatten)]
     clusters: Clusters,
+    #[command(flatten)]
+    contexts: source::Flags,
     /// Namespace. The others share one row [default: all]
     #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
@@ -71,19 +74,20 @@ enum Output {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let file = args.prices.as_deref().map(read_sheet).transpose()?;
-    let access = args.target.access()?;
-    let hub = access.client().await?;
+    let opened = args.contexts.open(&args.target, Names::Whole, source::TIMEOUT).await?;
     let sheet = match file {
         Some(sheet) => sheet,
-        None => kogge_survey::cost::sheet(&hub).await?,
+        None => kogge_survey::cost::sheet(&opened.source).await?,
     };
-    let clusters = &args.clusters.patterns(&access, &hub).await?;
+    let clusters = &opened.patterns(&args.clusters).await?;
     let bill = async |sample| {
-        let fleet = kogge_survey::cost::fleet(&hub, clusters, sample, clock::now()).await?;
+        let fleet =
+            kogge_survey::cost::fleet(&opened.source, clusters, sample, clock::now()).await?;
         Bill::of(&fleet, &sheet).context("the price sheet does not fit the fleet")
     };
     // A missing price must show before a long measurement.
-    let mut found = progress::show("Reading the clusters", bill(Duration::ZERO)).await?;
+    let mut found = opened.reading(bill(Duration::ZERO)).await?;
+    opened.print_notes();
     if let Some(time) = args.sample {
         eprintln!("Measuring use for {:#}.", jiff::SignedDuration::try_from(time)?);
         found = progress::show("Measuring", bill(time)).await?;
@@ -93,7 +97,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if let Some(namespace) = &args.namespace
         && report.warnings.iter().any(|it| it.ends_with(&format!(" in namespace {namespace}.")))
     {
-        selection::check_namespace(&hub, namespace).await?;
+        opened.check_namespace(namespace).await?;
     }
     let text = match args.output {
         Output::Text => report.text(),

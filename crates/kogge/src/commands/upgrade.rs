@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use clap::{Subcommand, ValueEnum, builder::RangedU64ValueParser};
 use jiff::tz::TimeZone;
 use kogge_checks::{
@@ -14,7 +14,13 @@ use kogge_checks::{
 };
 
 use super::{get::objects, plan::HasChanges};
-use crate::{clock, kubeconfig::Target, output::Output, progress, selection::Clusters};
+use crate::{
+    clock,
+    kubeconfig::Target,
+    output::Output,
+    selection::Clusters,
+    source::{self, Names},
+};
 
 /// Plan upgrades of Kubernetes
 #[derive(Debug, clap::Args)]
@@ -50,6 +56,8 @@ struct PlanArgs {
     to: Option<Minor>,
     #[command(flatten)]
     clusters: Clusters,
+    #[command(flatten)]
+    contexts: source::Flags,
     /// Label of a Cluster that names its ring
     #[arg(long, value_name = "KEY", default_value = Options::RING_LABEL)]
     ring_label: String,
@@ -63,7 +71,7 @@ struct PlanArgs {
     /// Checks whose blockers you accept. They count as warnings
     #[arg(long, value_name = "CHECKS", value_delimiter = ',', value_parser = Options::ACCEPTABLE)]
     accept: Vec<String>,
-    /// Also exit with 3 if something is not assessable
+    /// Also exit with 3 if something is not assessable. A plan without a hub always does
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
@@ -139,17 +147,25 @@ fn options(args: &PlanArgs) -> Options {
 
 async fn plan(args: &PlanArgs, out: &mut dyn Write) -> anyhow::Result<()> {
     let tables = args.tables.read(args.to)?;
-    let access = args.target.access()?;
-    let hub = access.client().await?;
-    let clusters = args.clusters.patterns(&access, &hub).await?;
-    let observed = kogge_survey::versions::observe(&hub, clusters, tables, clock::now());
-    let observed = progress::show("Reading the clusters", observed).await?;
+    let fleet = args.contexts.open(&args.target, Names::Whole, source::TIMEOUT).await?;
+    let has_usual_waves = args.ring_label == Options::RING_LABEL
+        && args.rings.join(",") == Options::RINGS
+        && args.wave_size == Options::WAVE_SIZE;
+    ensure!(
+        has_usual_waves || !fleet.is_direct(),
+        "--ring-label, --rings and --wave-size do not apply to plain contexts, which have no labels"
+    );
+    let clusters = fleet.patterns(&args.clusters).await?;
+    let observed = kogge_survey::versions::observe(&fleet.source, clusters, tables, clock::now());
+    let observed = fleet.reading(observed).await?;
+    fleet.print_notes();
     let plan = upgrade::decide(&observed, &options(args));
     let json = serde_json::to_value(&plan)?;
     let text = args.output.choose(|| upgrade::text(&plan), || objects::json(&json));
     let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    let is_strict = args.strict || fleet.is_direct();
     // A closed pipe must not turn a blocked plan into a success.
-    if plan.count(Level::Blocker) > 0 || (args.strict && plan.count(Level::NotAssessable) > 0) {
+    if plan.count(Level::Blocker) > 0 || (is_strict && plan.count(Level::NotAssessable) > 0) {
         return Err(HasChanges.into());
     }
     Ok(written?)

@@ -5,14 +5,13 @@ use std::time::Duration;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
 use kogge_api::Kind;
-use kogge_checks::{Snapshot, Unread, kinds};
-use kogge_client::Client;
+use kogge_checks::{OwnContext, Snapshot, Unread, kinds};
 use kogge_cost::{Cluster, Fleet, Gap, Sheet};
 use kogge_model::{Resource, json::text, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::{Request, read};
+use crate::{FleetSource, Request, read};
 
 const NAME: &str = "kogge-prices";
 const SOURCE: &str = "the ConfigMap kogge-system/kogge-prices";
@@ -43,9 +42,10 @@ pub enum Error {
     Invalid(#[source] kogge_model::Error),
 }
 
-/// Returns the hub's price sheet. Without one, or without the right to read it, returns OpenCost's
-/// defaults.
-pub async fn sheet(hub: &Client) -> Result<Sheet, Error> {
+/// Returns the hub's price sheet. Without a hub, a sheet or the right to read it, returns
+/// OpenCost's defaults.
+pub async fn sheet(source: &FleetSource) -> Result<Sheet, Error> {
+    let Some(hub) = source.hub() else { return Ok(Sheet::default()) };
     match hub.get(&Resource::config_maps(), SYSTEM_NAMESPACE, NAME).await {
         Ok(it) => sheet_of(&it).map_err(Error::Invalid),
         Err(error) if error.is_not_found() => Ok(Sheet::default()),
@@ -73,14 +73,14 @@ fn sheet_of(config_map: &Value) -> Result<Sheet, kogge_model::Error> {
 /// Reads the clusters that match these patterns, or all if there are none. Then samples their use
 /// for the time `sample`, and reads their objects again.
 pub async fn fleet(
-    hub: &Client,
+    source: &FleetSource,
     clusters: &[String],
     sample: Duration,
     now: Timestamp,
 ) -> Result<Fleet, Error> {
     let kinds = REQUIRED.into_iter().chain(OPTIONAL.map(|(kind, _)| kind)).collect();
     let mut request = Request { kinds, clusters: clusters.to_vec(), ..Request::default() };
-    let mut fleet = match read(hub, &request, now).await {
+    let mut fleet = match read(source, &request, now).await {
         Ok(snapshot) if snapshot.unlisted.is_none() => fleet_of(snapshot),
         Ok(_) | Err(crate::Error::Denied) => return Err(Error::Denied),
         Err(error) => return Err(Error::Fleet(error)),
@@ -93,11 +93,11 @@ pub async fn fleet(
     while next < end {
         next = (Instant::now() + INTERVAL).min(end);
         sleep_until(next).await;
-        add_sample(&mut fleet, read(hub, &metrics, now).await.ok().as_ref());
+        add_sample(&mut fleet, read(source, &metrics, now).await.ok().as_ref());
     }
     request.kinds.remove(&kinds::POD_METRICS);
     if !sample.is_zero()
-        && let Ok(snapshot) = read(hub, &request, now).await
+        && let Ok(snapshot) = read(source, &request, now).await
     {
         update(&mut fleet, fleet_of(snapshot));
     }
@@ -118,9 +118,8 @@ fn cluster_of(read: &kogge_checks::Cluster) -> Result<Cluster, String> {
         return Err(reason);
     }
     let mut cluster = Cluster::default();
-    for object in read.objects() {
-        cluster.record(object.kind(), object);
-    }
+    cluster.own_context = read.own_context().map(OwnContext::flags);
+    read.visit(&mut |object| cluster.record(object.kind(), object));
     cluster.gaps.extend(OPTIONAL.iter().filter_map(|(kind, gap)| Some((*gap, reason(kind)?))));
     Ok(cluster)
 }

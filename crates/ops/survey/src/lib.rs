@@ -1,12 +1,15 @@
-//! Reads the objects of a fleet through its hub, for checks, upgrade plans and costs.
+//! Reads the objects of a fleet, for checks, upgrade plans and costs.
 //!
-//! Every request has the caller's rights, and none writes. Reading order: `snapshot`, `list`,
-//! `view`.
+//! Every request has the caller's rights, and none writes. Reading order: `source`, `snapshot`,
+//! `reader`, `list`, then `view` for a hub, or `contexts` for a kubeconfig without one.
 
+pub mod contexts;
 pub mod cost;
 pub mod list;
 mod page;
+mod reader;
 mod snapshot;
+mod source;
 #[cfg(test)]
 mod tests;
 pub mod versions;
@@ -14,20 +17,27 @@ mod view;
 
 use jiff::Timestamp;
 use kogge_checks::{Exceptions, Group, Report, Rule, versions::Tables};
-use kogge_client::Client;
 
 pub use snapshot::{Error, Request, read};
+pub use source::FleetSource;
 
 /// Checks the whole fleet with the rules of one group, or of all.
-pub async fn check(hub: &Client, group: Option<Group>, now: Timestamp) -> Result<Report, Error> {
+pub async fn check(
+    source: &FleetSource,
+    group: Option<Group>,
+    now: Timestamp,
+) -> Result<Report, Error> {
     let rules: Vec<&Rule> =
         kogge_checks::rules().filter(|it| group.is_none_or(|group| it.group == group)).collect();
     let request = Request::for_rules(&rules);
-    let mut snapshot = read(hub, &request, now).await?;
+    let mut snapshot = read(source, &request, now).await?;
     if group.is_none_or(|it| it == Group::Versions) {
-        let input = versions::read(hub, &snapshot, Tables::default(), None, request.timeout).await;
+        let input =
+            versions::read(source, &snapshot, Tables::default(), None, request.timeout).await;
         snapshot.set_input(input);
     }
+    // The console of a trial also holds the pods of all contexts, on its user's own machine.
+    snapshot.saves_memory = source.contexts().is_some();
     let report = move || kogge_checks::report(&snapshot, &rules, &Exceptions::default());
     Ok(tokio::task::spawn_blocking(report).await.expect("rules do not panic"))
 }

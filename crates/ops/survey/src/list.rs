@@ -1,8 +1,8 @@
-//! Lists one kind, page by page, from the hub, a cluster or the fleet view.
+//! Lists one kind, page by page, from the hub, a cluster, the fleet view or a plain context.
 //!
 //! A list is complete or fails. A part of one would make rules report objects as missing.
 
-use std::time::Duration;
+use std::{sync::LazyLock, thread::available_parallelism, time::Duration};
 
 use bytes::Bytes;
 use kogge_api::{Kind, kind};
@@ -10,12 +10,20 @@ use kogge_checks::{Packed, Unread, kinds};
 use kogge_client::{Client, encode};
 use kogge_model::{Resource, text, well_known::CLUSTER_LABEL};
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep},
+};
 
 use crate::{page::Page, view};
 
 /// All pages of a list may take this many timeouts. The limit ends an endless list.
 const TOTAL_TIMEOUTS: u32 = 20;
+
+/// Packing takes longer than the transfer, so it uses several cores. But a parsed page has ten times
+/// the size of its JSON, and further pages at once would only cost memory.
+static PACKING: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, |it| it.get().min(4))));
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -36,6 +44,8 @@ pub enum Source<'a> {
     View(&'a str),
     /// The objects of all clusters in the fleet view, with the view's names and labels.
     Fleet,
+    /// The client's own server, which is no hub.
+    Direct,
 }
 
 impl<'a> Source<'a> {
@@ -69,6 +79,12 @@ impl Failure {
     /// Returns the reason and the fix for a report.
     pub fn unread(&self, kind: Kind) -> Unread {
         self.unread_all(&[kind])
+    }
+
+    /// Returns the fix for a reader without a hub, if that of [`Self::unread`] needs one.
+    pub(crate) fn direct_fix(&self) -> Option<&'static str> {
+        let is_outage = matches!(self, Self::Timeout(_) | Self::Busy(_) | Self::Unavailable(_));
+        is_outage.then_some("Try again.")
     }
 
     /// Returns one reason for all kinds that have failed in this way.
@@ -141,8 +157,9 @@ impl Listing<'_> {
             let viewed =
                 if let Source::View(it) = self.source { Some(it.to_owned()) } else { None };
             let page = Page { kind: self.kind, viewed, is_single: self.is_single() };
-            // Packing takes longer than the transfer, so it uses all cores.
+            let turn = PACKING.acquire().await;
             let packed = tokio::task::spawn_blocking(move || page.pack(&body)).await;
+            drop(turn);
             let (packed, token) = packed.ok().flatten().ok_or_else(invalid)?;
             pages.push(packed);
             next = token;
@@ -165,7 +182,7 @@ impl Listing<'_> {
             Source::View(cluster) => (String::new(), format!("{CLUSTER_LABEL}={cluster}")),
             Source::Fleet => (String::new(), CLUSTER_LABEL.to_owned()),
             Source::Hub if view::has(self.kind) => (String::new(), format!("!{CLUSTER_LABEL}")),
-            Source::Hub => (String::new(), String::new()),
+            Source::Hub | Source::Direct => (String::new(), String::new()),
         };
         let namespace = encode(self.namespace);
         if self.is_single() {
@@ -173,7 +190,12 @@ impl Listing<'_> {
         }
         // One of these objects may have a megabyte.
         let is_large = [kinds::SECRET, kinds::CONFIG_MAP, kinds::CRD].contains(&self.kind);
-        let limit = if is_large { 100 } else { 500 };
+        let limit = match self.source {
+            _ if is_large => 100,
+            // A cluster's own pods have their managed fields, which the fleet view leaves out.
+            Source::Direct => 250,
+            _ => 500,
+        };
         let mut path = format!("{prefix}{}?limit={limit}", resource.path(&namespace, None));
         for (name, value) in [("labelSelector", &*selector), ("continue", next)] {
             if !value.is_empty() {
@@ -195,6 +217,9 @@ impl Listing<'_> {
         if !head.status.is_success() {
             let status = serde_json::from_slice(&body).unwrap_or_default();
             return self.refusal(head.status.as_u16(), &status).map(|()| None);
+        }
+        if matches!(self.source, Source::Direct) {
+            return Ok(Some(body));
         }
         let warnings = head.headers.get_all("warning").into_iter();
         let mut warnings = warnings.map(|it| String::from_utf8_lossy(it.as_bytes()));
@@ -218,6 +243,7 @@ impl Listing<'_> {
             (403, Source::Cluster(_)) if message.contains(self.kind.plural) => {
                 Failure::DeniedByCluster
             }
+            (403, Source::Direct) => Failure::DeniedByCluster,
             (403, Source::Hub | Source::View(_) | Source::Fleet) => Failure::DeniedByHub,
             (404, _) if self.kind.group == kinds::POD_METRICS.group => Failure::NoMetrics,
             // A context of one cluster, or a cluster that has left the fleet.

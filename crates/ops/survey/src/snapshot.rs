@@ -1,27 +1,21 @@
 //! Reads a snapshot: first the fleet's clusters, then their objects and those of the hub.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_api::{Condition, Kind, Unreadable, condition::READY, find_condition, fleet, kind};
-use kogge_checks::{Cluster, Object, Packed, Route, Rule, Snapshot, Target, Typed, Unread, kinds};
+use kogge_api::{Kind, kind};
+use kogge_checks::{Cluster, Route, Rule, Snapshot, Target, Unread, kinds};
 use kogge_client::Client;
-use kogge_model::{glob::matches, text, well_known};
+use kogge_model::{glob::matches, text};
 
-use crate::list::{Failure, Source, list};
-use crate::view;
+use crate::contexts::{Contexts, Reached};
+use crate::list::{Failure, Source};
+use crate::{FleetSource, reader::Reader};
 
-/// The product of these two numbers is the most requests that the hub gets at once.
+/// The clusters that are read at the same time.
 const PARALLEL_CLUSTERS: usize = 8;
-const PARALLEL_KINDS: usize = 4;
-
-/// The fix for a cluster that denies every kind.
-const ADMIT: &str = "A new cluster gives the hub's users no rights. To admit the hub's \
-    administrators, run this with the cluster's own kubeconfig: kubectl create clusterrolebinding \
-    fleet-admins --clusterrole=cluster-admin --group=kogge:cluster-admins";
 
 /// The contents of a snapshot.
 #[derive(Debug, Clone)]
@@ -49,6 +43,8 @@ pub enum Error {
     NamespaceDenied(String),
     #[error("no cluster matches {pattern:?}{hint}; {known}")]
     NoSuchCluster { pattern: String, hint: String, known: String },
+    #[error("only hubs match --contexts; to read a hub's fleet, select it with --context")]
+    OnlyHubs,
 }
 
 impl Default for Request {
@@ -85,9 +81,62 @@ impl Request {
     }
 }
 
-/// Reads a snapshot with the rights of the client's user.
-pub async fn read(hub: &Client, request: &Request, now: Timestamp) -> Result<Snapshot, Error> {
-    let reader = Reader { hub, request };
+/// Reads a snapshot with the rights of the source's user.
+pub async fn read(
+    source: &FleetSource,
+    request: &Request,
+    now: Timestamp,
+) -> Result<Snapshot, Error> {
+    match source {
+        FleetSource::Hub(hub) => Box::pin(read_hub(hub, request, now)).await,
+        FleetSource::Contexts(contexts) => Box::pin(read_contexts(contexts, request, now)).await,
+    }
+}
+
+async fn read_contexts(
+    contexts: &Contexts,
+    request: &Request,
+    now: Timestamp,
+) -> Result<Snapshot, Error> {
+    let reached = contexts.reach(request.timeout).await;
+    if reached.is_empty() {
+        return Err(Error::OnlyHubs);
+    }
+    let pass = contexts.progress().begin("Reading objects", reached.len());
+    let mut reads = Vec::new();
+    for context in contexts.all() {
+        let Some(reached) = reached.get(&context.name) else { continue };
+        let mut cluster = Cluster::new(&context.name, Target::Cluster);
+        cluster.route = Route::Direct(context.own.clone());
+        reads.push(pass.count(&context.name, read_context(cluster, reached, request)));
+    }
+    let mut clusters: Vec<Cluster> =
+        stream::iter(reads).buffer_unordered(PARALLEL_CLUSTERS).collect().await;
+    clusters.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(Snapshot { now, clusters, namespace: request.namespace.clone(), ..Snapshot::default() })
+}
+
+async fn read_context(
+    mut cluster: Cluster,
+    reached: &Result<Reached, Unread>,
+    request: &Request,
+) -> Cluster {
+    match reached {
+        Ok(Reached { client, version }) => {
+            cluster.version.clone_from(version);
+            Reader { server: client, request }.fill(cluster).await
+        }
+        Err(outage) => {
+            cluster.ready = false;
+            cluster.outage = Some(outage.clone());
+            cluster.unread.extend(request.kinds.iter().map(|it| (*it, outage.clone())));
+            cluster
+        }
+    }
+}
+
+async fn read_hub(hub: &Client, request: &Request, now: Timestamp) -> Result<Snapshot, Error> {
+    let reader = Reader { server: hub, request };
     let mut own = Cluster::new("hub", Target::Hub);
     let mut unlisted = None;
     let all = match reader.list(Source::Hub, kind::CLUSTER).await {
@@ -134,152 +183,4 @@ fn select(mut all: Vec<Cluster>, patterns: &[String]) -> Result<Vec<Cluster>, Er
         patterns.is_empty() || patterns.iter().any(|it| matches(it, &cluster.name))
     });
     Ok(all)
-}
-
-struct Reader<'a> {
-    hub: &'a Client,
-    request: &'a Request,
-}
-
-impl Reader<'_> {
-    async fn list(&self, source: Source<'_>, kind: Kind) -> Result<Vec<Packed>, Failure> {
-        let namespace = match source {
-            Source::Hub if [kind::BACKUP, kind::BACKUP_LOCATION].contains(&kind) => {
-                well_known::SYSTEM_NAMESPACE
-            }
-            _ => self.request.namespace.as_deref().unwrap_or_default(),
-        };
-        list(self.hub, source, kind, namespace, self.request.timeout).await
-    }
-
-    /// Returns the objects of one kind.
-    async fn objects(&self, source: Source<'_>, kind: Kind) -> Result<Cluster, Failure> {
-        let mut objects = Cluster::default();
-        objects.set_pages(kind, self.list(source, kind).await?);
-        Ok(objects)
-    }
-
-    /// Returns the clusters of the hub's Clusters. One with an unreadable Cluster is not ready.
-    fn clusters(&self, hub: &Typed) -> Vec<Cluster> {
-        let mut all = Vec::new();
-        for fleet::Cluster { metadata, status, .. } in hub.clusters.values() {
-            let is_ready =
-                find_condition(&status.conditions, READY).is_some_and(Condition::is_true);
-            let mut cluster = if is_ready {
-                Cluster::new(&metadata.name, Target::Cluster)
-            } else {
-                self.given_up(&metadata.name, "The cluster is not ready.")
-            };
-            cluster.version = Some(status.kubernetes_version.clone()).filter(|it| !it.is_empty());
-            cluster.labels.clone_from(&metadata.labels);
-            all.push(cluster);
-        }
-        all.extend(hub.unreadable.iter().map(|Unreadable { key, cause }| {
-            self.given_up(&key.name, &format!("The Cluster on the hub cannot be read: {cause}."))
-        }));
-        all
-    }
-
-    /// Returns the clusters of the bindings or else of the pods, for a user who may not list
-    /// Clusters. The role `view` includes no bindings.
-    async fn placed_clusters(&self) -> Result<Vec<Cluster>, Error> {
-        let found = match self.objects(Source::Hub, kind::BINDING).await {
-            Err(Failure::DeniedByHub) => self.objects(Source::Fleet, kinds::POD).await,
-            bindings => bindings,
-        };
-        let found = found.map_err(|failure| match (failure, &self.request.namespace) {
-            (Failure::DeniedByHub, None) => Error::Denied,
-            (Failure::DeniedByHub, Some(name)) => Error::NamespaceDenied(name.clone()),
-            (other, _) => Error::Clusters(other),
-        })?;
-        let targets = found.typed().bindings.values().flat_map(|it| &it.spec.clusters);
-        let labels =
-            found.all(kinds::POD).iter().filter_map(|it| it.label(well_known::CLUSTER_LABEL));
-        let names: BTreeSet<&str> = targets.map(|it| it.name.as_str()).chain(labels).collect();
-        Ok(names.into_iter().map(|it| Cluster::new(it, Target::Cluster)).collect())
-    }
-
-    /// Adds the requested objects to a cluster or to the hub.
-    async fn fill(&self, mut cluster: Cluster) -> Cluster {
-        let is_hub = cluster.target == Target::Hub;
-        let wanted = if is_hub { &self.request.hub_kinds } else { &self.request.kinds };
-        let wanted: Vec<Kind> = wanted.iter().copied().filter(|it| *it != kind::CLUSTER).collect();
-        if !cluster.ready {
-            return cluster;
-        }
-        let name = cluster.name.clone();
-        let timeout = OnceLock::new();
-        let source = |kind| if is_hub { Source::Hub } else { Source::of(&name, kind) };
-        let lists: Vec<_> =
-            wanted.iter().map(|it| self.list_unless(&timeout, source(*it), *it)).collect();
-        let results: Vec<_> = stream::iter(lists).buffered(PARALLEL_KINDS).collect().await;
-        let mut failures: BTreeMap<Failure, Vec<Kind>> = BTreeMap::new();
-        for (kind, result) in wanted.into_iter().zip(results) {
-            match result {
-                Ok(pages) => cluster.set_pages(kind, pages),
-                Err(failure) => failures.entry(failure).or_default().push(kind),
-            }
-        }
-        if failures.contains_key(&Failure::NoProxy) {
-            cluster.route = Route::View;
-        }
-        for (failure, kinds) in failures {
-            let unread = self.unread(&failure, &kinds);
-            cluster.unread.extend(kinds.into_iter().map(|it| (it, unread.clone())));
-        }
-        cluster
-    }
-
-    /// Returns one reason for all kinds with the same failure, so that a report has it once.
-    fn unread(&self, failure: &Failure, kinds: &[Kind]) -> Unread {
-        let request = self.request;
-        let mut unread = failure.unread_all(kinds);
-        let is_denial = matches!(failure, Failure::DeniedByHub | Failure::DeniedByCluster);
-        let denies_all = request.kinds.iter().all(|it| view::has(*it) || kinds.contains(it));
-        if request.namespace.is_some() || !is_denial {
-            return unread;
-        }
-        if *failure == Failure::DeniedByCluster && denies_all {
-            ADMIT.clone_into(&mut unread.fix);
-        } else if request.offers_namespace && kinds.iter().any(|it| it.namespaced) {
-            unread.fix += " With -n, it is needed in that namespace only.";
-        }
-        unread
-    }
-
-    /// After one timeout the other kinds fail at once, so that a silent cluster costs only one.
-    async fn list_unless(
-        &self,
-        timeout: &OnceLock<Failure>,
-        source: Source<'_>,
-        kind: Kind,
-    ) -> Result<Vec<Packed>, Failure> {
-        if let Some(failure) = timeout.get() {
-            return Err(failure.clone());
-        }
-        let result = self.list(source, kind).await;
-        if let Err(failure @ Failure::Timeout(_)) = &result {
-            timeout.get_or_init(|| failure.clone());
-        }
-        result
-    }
-
-    /// The fleet view answers for a cluster that has left with empty lists, and without a warning.
-    async fn mark_departed(&self, clusters: &mut [Cluster]) {
-        let Ok(hub) = self.objects(Source::Hub, kind::CLUSTER).await else { return };
-        let names: BTreeSet<&str> = hub.objects().map(Object::name).collect();
-        for cluster in clusters.iter_mut().filter(|it| !names.contains(&*it.name)) {
-            *cluster = self.given_up(&cluster.name, "The cluster has left the fleet meanwhile.");
-        }
-    }
-
-    /// Returns a cluster that is not ready, with the reason why none of its kinds is read.
-    fn given_up(&self, name: &str, reason: &str) -> Cluster {
-        let fix = "To see the state of the clusters, run: kubectl get clusters".to_owned();
-        let unread = Unread { reason: reason.to_owned(), fix };
-        let mut cluster = Cluster::new(name, Target::Cluster);
-        cluster.ready = false;
-        cluster.unread.extend(self.request.kinds.iter().map(|it| (*it, unread.clone())));
-        cluster
-    }
 }

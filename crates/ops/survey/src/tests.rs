@@ -9,7 +9,7 @@ use kogge_checks::kinds::{NAMESPACE, POD, POD_METRICS, SECRET, SERVICE};
 use kogge_client::{Client, forward::ResponseBody as Body};
 use serde_json::{Value, json};
 
-use crate::{Error, Request, read};
+use crate::{Error, FleetSource, Request, read};
 
 /// A response. With the code 0 it never comes.
 struct Reply(u16, Value, Option<&'static str>);
@@ -63,6 +63,7 @@ fn request(kinds: &[Kind]) -> Request {
 
 /// It reads in a task, as the console does.
 async fn try_read(hub: Client, request: Request) -> Result<Snapshot, Error> {
+    let hub = FleetSource::Hub(hub);
     tokio::spawn(async move { read(&hub, &request, Timestamp::UNIX_EPOCH).await }).await.unwrap()
 }
 

@@ -14,17 +14,16 @@ use std::{fs, io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, anyhow, ensure};
 use kogge_checks::{Cluster, Exceptions, Group, Report, Route, Rule, Snapshot, output, security};
-use kogge_client::Client;
 use kogge_model::{duration, names::context_of};
-use kogge_survey::Request;
+use kogge_survey::{FleetSource, Request};
 
 pub use self::verdict::Failed;
 use crate::{
     clock, flags,
     kubeconfig::Target,
     output::{TEXT_ALIASES, yaml},
-    progress,
-    selection::{self, Clusters},
+    selection::Clusters,
+    source::{self, Names, Opened},
 };
 
 /// The number of problems in the text, without `--all`.
@@ -37,9 +36,12 @@ const SHOWN: usize = 20;
 ///
 /// The exit status is 3 for problems (see --fail-on), 4 for rules that are not assessable (see
 /// --fail-on-unassessed), and 1 for an error.
+///
+/// It needs no hub: --contexts reads clusters directly, and so does a context whose server is no hub.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 #[command(mut_arg("cluster", |it| it.conflicts_with("input")))]
+#[command(mut_arg("contexts", |it| it.conflicts_with("input")))]
 pub struct Args {
     #[command(subcommand)]
     command: Option<Command>,
@@ -51,6 +53,8 @@ pub struct Args {
     rules: Vec<String>,
     #[command(flatten)]
     clusters: Clusters,
+    #[command(flatten)]
+    contexts: source::Flags,
     /// Check only this namespace [default: all]
     #[arg(short, long, value_parser = flags::dns_label, conflicts_with = "input")]
     namespace: Option<String>,
@@ -124,68 +128,92 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             Ok(out.write_all(text.as_bytes())?)
         }
         None => {
-            let report = check(args, &all).await?;
+            let (report, verdict) = check(args, &all).await?;
             let text = match args.output {
                 Output::Text => output::text(&report, (!args.all).then_some(SHOWN)),
                 Output::Json => output::json(&report),
                 Output::Yaml => yaml(&output::json(&report)),
                 Output::Sarif => output::sarif(&report),
-                Output::Junit => args.verdict.junit(&report),
+                Output::Junit => verdict.junit(&report),
             };
             let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
             // A closed pipe must not turn problems into success.
-            args.verdict.judge(&report)?;
+            verdict.judge(&report)?;
             Ok(written?)
         }
     }
 }
 
-async fn check(args: &Args, all: &[&'static Rule]) -> anyhow::Result<Report> {
+async fn check(args: &Args, all: &[&'static Rule]) -> anyhow::Result<(Report, verdict::Flags)> {
     let rules = select(args, all)?;
     let exceptions = exceptions(args, all)?;
-    let (hub, mut snapshot, errors) = if args.manifests.is_set() {
-        let (snapshot, errors) = args.manifests.read(clock::now())?;
-        (None, snapshot, errors)
+    let (mut snapshot, errors) = if args.manifests.is_set() {
+        let (mut snapshot, errors) = args.manifests.read(clock::now())?;
+        read_versions(args, &rules, None, &mut snapshot).await?;
+        (snapshot, errors)
     } else {
-        let (hub, snapshot) = read_fleet(args, &rules).await?;
-        (Some(hub), snapshot, Vec::new())
+        (read_fleet(args, &rules).await?, Vec::new())
     };
     snapshot
         .set_input(security::Settings { level: args.level, version: args.pod_security_version });
-    if rules.iter().any(|it| it.group == Group::Versions) {
-        args.versions.prepare_within(hub.as_ref(), &mut snapshot, args.timeout).await?;
-    }
     let report = kogge_checks::report(&snapshot, &rules, &exceptions);
     // An unreadable file may break any rule.
     let passed = if errors.is_empty() { report.passed } else { Vec::new() };
-    Ok(Report { passed, errors, ..report })
+    let verdict = if snapshot.is_direct() { args.verdict.for_contexts() } else { args.verdict };
+    Ok((Report { passed, errors, ..report }, verdict))
 }
 
-async fn read_fleet(args: &Args, rules: &[&Rule]) -> anyhow::Result<(Client, Snapshot)> {
-    let access = args.target.access()?;
-    let hub = access.client().await?;
+async fn read_fleet(args: &Args, rules: &[&Rule]) -> anyhow::Result<Snapshot> {
+    let fleet = args.contexts.open(&args.target, Names::Whole, args.timeout).await?;
+    let is_named = |it: &&&Rule| fleet.is_direct() && args.rules.iter().any(|id| id == it.id);
+    for rule in rules.iter().filter(is_named) {
+        let reads_clusters = rule.targets.contains(&kogge_checks::Target::Cluster);
+        ensure!(reads_clusters, "rule {} does not apply to plain contexts", rule.id);
+    }
     let request = Request {
-        clusters: args.clusters.patterns(&access, &hub).await?,
+        clusters: fleet.patterns(&args.clusters).await?,
         namespace: args.namespace.clone(),
         timeout: args.timeout,
         ..Request::for_rules(rules)
     };
-    let mut snapshot =
-        progress::show("Reading the clusters", kogge_survey::read(&hub, &request, clock::now()))
-            .await?;
-    for cluster in snapshot.clusters.iter_mut().filter(|it| it.route == Route::Context) {
-        if !args.target.has_context(context_of(&cluster.name)) {
-            cluster.route = Route::Server(format!("{}/clusters/{}", access.server(), cluster.name));
-        }
-    }
+    let reading = async {
+        let mut snapshot = kogge_survey::read(&fleet.source, &request, clock::now()).await?;
+        read_versions(args, rules, Some(&fleet.source), &mut snapshot).await?;
+        anyhow::Ok(snapshot)
+    };
+    let mut snapshot = fleet.reading(reading).await?;
+    fleet.print_notes();
+    route_without_contexts(&mut snapshot, &fleet, &args.target);
     let mut objects = snapshot.clusters.iter().chain(&snapshot.hub).flat_map(Cluster::objects);
     if let Some(namespace) = &args.namespace
         && !objects.any(|it| it.namespace() == namespace)
     {
-        selection::check_namespace(&hub, namespace).await?;
+        fleet.check_namespace(namespace).await?;
     }
     drop(objects);
-    Ok((hub, snapshot))
+    Ok(snapshot)
+}
+
+async fn read_versions(
+    args: &Args,
+    rules: &[&Rule],
+    source: Option<&FleetSource>,
+    snapshot: &mut Snapshot,
+) -> anyhow::Result<()> {
+    if rules.iter().any(|it| it.group == Group::Versions) {
+        args.versions.prepare_within(source, snapshot, args.timeout).await?;
+    }
+    Ok(())
+}
+
+/// Commands for a hub's cluster take its address if the kubeconfig has no context for it.
+fn route_without_contexts(snapshot: &mut Snapshot, fleet: &Opened, target: &Target) {
+    let Some(access) = &fleet.access else { return };
+    for cluster in snapshot.clusters.iter_mut().filter(|it| it.route == Route::Context) {
+        if !target.has_context(context_of(&cluster.name)) {
+            cluster.route = Route::Server(format!("{}/clusters/{}", access.server(), cluster.name));
+        }
+    }
 }
 
 /// Returns the selected rules. Refuses flags that would have no effect on them.

@@ -4,9 +4,16 @@ use std::io::Write;
 
 use kogge_api::Kind;
 use kogge_checks::{Snapshot, answer::Answer};
-use kogge_client::{Client, kubeconfig_files::Access};
 
-use crate::{clock, commands::get::objects, flags, output::Output, selection::Clusters};
+use crate::{
+    clock,
+    commands::get::objects,
+    flags,
+    kubeconfig::Target,
+    output::Output,
+    selection::Clusters,
+    source::{self, Names, Opened},
+};
 
 #[derive(Debug, clap::Args)]
 pub struct Flags {
@@ -16,29 +23,37 @@ pub struct Flags {
     #[command(flatten)]
     clusters: Clusters,
     #[command(flatten)]
+    contexts: source::Flags,
+    #[command(flatten)]
     pub output: Output,
 }
 
 impl Flags {
-    pub fn namespace<'a>(&'a self, access: &'a Access) -> &'a str {
-        self.namespace.as_deref().or(access.namespace.as_deref()).unwrap_or("default")
+    pub async fn open(&self, target: &Target) -> anyhow::Result<Opened> {
+        self.contexts.open(target, Names::Whole, source::TIMEOUT).await
     }
 
-    /// Reads `kinds` from the selected clusters, and `hub_kinds` from the hub.
+    pub fn namespace<'a>(&'a self, fleet: &'a Opened) -> &'a str {
+        self.namespace.as_deref().or(fleet.namespace.as_deref()).unwrap_or("default")
+    }
+
+    /// Reads `kinds` from the selected clusters, and `hub_kinds` from their hub.
     pub async fn read(
         &self,
-        access: &Access,
-        hub: &Client,
+        fleet: &Opened,
         kinds: &[Kind],
         hub_kinds: &[Kind],
     ) -> anyhow::Result<Snapshot> {
         let request = kogge_survey::Request {
             kinds: kinds.iter().copied().collect(),
             hub_kinds: hub_kinds.iter().copied().collect(),
-            clusters: self.clusters.patterns(access, hub).await?,
+            clusters: fleet.patterns(&self.clusters).await?,
             ..kogge_survey::Request::default()
         };
-        Ok(kogge_survey::read(hub, &request, clock::now()).await?)
+        let snapshot =
+            fleet.reading(kogge_survey::read(&fleet.source, &request, clock::now())).await;
+        fleet.print_notes();
+        Ok(snapshot?)
     }
 
     /// Prints the answer. Fails afterwards if it lacks a cluster, so that no script trusts it.

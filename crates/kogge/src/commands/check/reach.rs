@@ -33,8 +33,8 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
-    let access = target.access()?;
-    let namespace = args.flags.namespace(&access);
+    let fleet = args.flags.open(target).await?;
+    let namespace = args.flags.namespace(&fleet);
     let from = args.from.as_deref().map(|it| Source::parse(it, namespace)).transpose();
     let destination =
         args.name.iter().fold(args.destination.clone(), |kind, name| format!("{kind}/{name}"));
@@ -44,7 +44,6 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         port: args.port.clone(),
         lists_all: args.all || args.flags.output.is_data(),
     };
-    let hub = access.client().await?;
-    let snapshot = args.flags.read(&access, &hub, network::KINDS, &[]).await?;
+    let snapshot = args.flags.read(&fleet, network::KINDS, &[]).await?;
     args.flags.print(&network::reach(&snapshot, &question).map_err(Error::msg)?, out)
 }

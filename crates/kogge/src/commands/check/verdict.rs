@@ -4,13 +4,14 @@ use anyhow::bail;
 use kogge_checks::{Report, Severity, output};
 use kogge_model::terminal::printable;
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, clap::Args)]
 #[group(skip)]
 pub struct Flags {
     /// Exit with 3 if a problem has at least this severity
     #[arg(long, value_enum, value_name = "SEVERITY", default_value_t = FailOn::Error)]
     fail_on: FailOn,
-    /// Exit with 4 if a rule is not assessable, except for facts that no API shows
+    /// Exit with 4 if a rule is not assessable, except for facts that no API shows. Without a hub,
+    /// only --fail-on never turns this off
     #[arg(long)]
     fail_on_unassessed: bool,
 }
@@ -33,11 +34,17 @@ pub enum Failed {
 }
 
 impl Flags {
-    pub fn junit(&self, report: &Report) -> String {
+    /// No rule reports a plain context that is down, so its gaps must fail the check.
+    pub fn for_contexts(self) -> Self {
+        let fails = self.least_severity().is_some();
+        Self { fail_on_unassessed: self.fail_on_unassessed || fails, ..self }
+    }
+
+    pub fn junit(self, report: &Report) -> String {
         output::junit(report, self.least_severity(), self.fail_on_unassessed)
     }
 
-    fn least_severity(&self) -> Option<Severity> {
+    fn least_severity(self) -> Option<Severity> {
         match self.fail_on {
             FailOn::Error => Some(Severity::Error),
             FailOn::Warning => Some(Severity::Warning),
@@ -46,7 +53,7 @@ impl Flags {
         }
     }
 
-    pub fn judge(&self, report: &Report) -> anyhow::Result<()> {
+    pub fn judge(self, report: &Report) -> anyhow::Result<()> {
         if let Some(first) = report.errors.first() {
             bail!("could not read {}", printable(first));
         }

@@ -6,7 +6,7 @@ use kogge_checks::{
     Snapshot,
     versions::{Input, Minor},
 };
-use kogge_client::Client;
+use kogge_survey::FleetSource;
 
 use crate::commands::upgrade::TableFiles;
 
@@ -26,17 +26,17 @@ impl Flags {
         self.to.is_some() || self.tables.is_set()
     }
 
-    /// `hub` is `None` for manifests. `timeout` limits each response.
+    /// `source` is `None` for manifests. `timeout` limits each response.
     pub async fn prepare_within(
         &self,
-        hub: Option<&Client>,
+        source: Option<&FleetSource>,
         snapshot: &mut Snapshot,
         timeout: Duration,
     ) -> anyhow::Result<()> {
         let tables = self.tables.read(self.to)?;
-        let input = match hub {
-            Some(hub) => {
-                kogge_survey::versions::read(hub, snapshot, tables, self.to, timeout).await
+        let input = match source {
+            Some(source) => {
+                kogge_survey::versions::read(source, snapshot, tables, self.to, timeout).await
             }
             None => Input { tables, to: self.to, ..Input::default() },
         };

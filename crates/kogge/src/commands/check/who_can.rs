@@ -2,12 +2,12 @@
 
 use std::io::Write;
 
-use anyhow::{bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use kogge_checks::rbac::{self, Request};
-use kogge_client::Client;
+use kogge_model::Resource;
 
 use super::question::Flags;
-use crate::{kinds, kubeconfig::Target, selection};
+use crate::{kinds, kubeconfig::Target, source::Opened};
 
 const VERBS: &str = "get list watch create update patch delete deletecollection bind escalate \
                      impersonate approve sign attest use post put head *";
@@ -21,7 +21,7 @@ const PLAIN: [&str; 2] = ["secrets", "configmaps"];
 
 /// List the users, groups and ServiceAccounts that may send a request
 ///
-/// The answer covers the hub and each cluster, and names the binding and the role of each subject.
+/// The answer covers each cluster and the hub, if there is one, and names the binding and the role of each subject.
 /// Indirect ways, such as a pod that mounts a Secret, are listed apart. You need the right to list
 /// roles and bindings there.
 #[derive(Debug, clap::Args)]
@@ -42,8 +42,7 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
-    let access = target.access()?;
-    let hub = access.client().await?;
+    let fleet = args.flags.open(target).await?;
     if !VERBS.split(' ').any(|it| it == args.verb) {
         eprintln!("warning: {:?} is not one of Kubernetes' verbs", args.verb);
     }
@@ -52,25 +51,30 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         ensure!(!has_flags, "a path has no subresource and no namespace");
         Request::of_path(&args.verb, &args.object)
     } else {
-        let namespace = if args.all_namespaces { "" } else { args.flags.namespace(&access) };
-        resource_request(args, &hub, namespace).await?
+        let namespace = if args.all_namespaces { "" } else { args.flags.namespace(&fleet) };
+        resource_request(args, &fleet, namespace).await?
     };
     // Rights in a namespace that does not exist yet are a valid question.
     if !request.namespace.is_empty()
-        && let Err(error) = selection::check_namespace(&hub, &request.namespace).await
+        && let Err(error) = fleet.check_namespace(&request.namespace).await
     {
         eprintln!("warning: {error}");
     }
-    let snapshot = args.flags.read(&access, &hub, rbac::KINDS, rbac::KINDS).await?;
+    let snapshot = args.flags.read(&fleet, rbac::KINDS, rbac::KINDS).await?;
     args.flags.print(&rbac::who_can(&snapshot, &request), out)
 }
 
-async fn resource_request(args: &Args, hub: &Client, namespace: &str) -> anyhow::Result<Request> {
+async fn resource_request(args: &Args, fleet: &Opened, namespace: &str) -> anyhow::Result<Request> {
     let (kind, name) = args.object.split_once('/').unwrap_or((&args.object, ""));
     let mut request = Request::new(&args.verb, kind, namespace, name);
     request.subresource = args.subresource.clone().unwrap_or_default();
     let has_scope = args.all_namespaces || args.flags.namespace.is_some();
-    match kinds::resource_named(hub, kind).await? {
+    let (lacking, rare) = if fleet.is_direct() {
+        ("the contexts that answer have", "write it")
+    } else {
+        ("the hub has", "write one that only clusters have")
+    };
+    match resource_named(fleet, kind).await? {
         Some(resource) => {
             ensure!(
                 !name.contains('/'),
@@ -87,10 +91,10 @@ async fn resource_request(args: &Args, hub: &Client, namespace: &str) -> anyhow:
         None if matches!(kind, "users" | "groups") => request.namespace.clear(),
         None if has_scope && kind == "*" => request.all_namespaces = args.all_namespaces,
         None if has_scope && kind.contains('.') => eprintln!(
-            "warning: the hub has no resource {kind:?}, so its spelling was not checked; roles use the plural"
+            "warning: {lacking} no resource {kind:?}, so its spelling was not checked; roles use the plural"
         ),
         None => bail!(
-            "the hub has no resource {kind:?}; write one that only clusters have as PLURAL.GROUP, \
+            "{lacking} no resource {kind:?}; {rare} as PLURAL.GROUP, \
              with -n NAMESPACE or, if it is cluster-wide, with -A"
         ),
     }
@@ -99,4 +103,17 @@ async fn resource_request(args: &Args, hub: &Client, namespace: &str) -> anyhow:
         request.subresource = std::mem::take(&mut request.name);
     }
     Ok(request)
+}
+
+/// Returns the resource of the first server that has it. Fails only if no server has answered.
+async fn resource_named(fleet: &Opened, kind: &str) -> anyhow::Result<Option<Resource>> {
+    let mut outcome = None;
+    for server in fleet.servers().await {
+        match kinds::resource_named(&server, kind).await {
+            Ok(Some(found)) => return Ok(Some(found)),
+            Ok(None) => outcome = Some(Ok(None)),
+            Err(error) => outcome = outcome.or(Some(Err(error.into()))),
+        }
+    }
+    outcome.unwrap_or_else(|| Err(anyhow!("no context answers; kogge check names the causes")))
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod check;
+mod contexts;
 mod cost;
 mod health;
 mod performance;

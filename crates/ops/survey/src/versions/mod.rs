@@ -9,7 +9,7 @@ mod server;
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
@@ -19,26 +19,39 @@ use kogge_checks::{
     upgrade::{self, Observed},
     versions::{self, ApiUse, Apis, Input, Minor, Source, Tables, Usage},
 };
-use kogge_client::Client;
 
 use self::server::Server;
-use crate::{Error, Request, list::Failure};
+use crate::{
+    Error, FleetSource, Request,
+    contexts::Contexts,
+    list::{self, Failure},
+};
 
 /// The number of clusters that are read at the same time.
 const PARALLEL: usize = 8;
 
-/// Reads the hub and the snapshot's clusters, within its namespace. The result is the snapshot's
+/// Reads the snapshot's clusters and their hub, within its namespace. The result is the snapshot's
 /// input. `timeout` limits each response.
 pub async fn read(
-    hub: &Client,
+    source: &FleetSource,
     snapshot: &Snapshot,
     tables: Tables,
     to: Option<Minor>,
     timeout: Duration,
 ) -> Input {
     let namespace = snapshot.namespace.as_deref().unwrap_or_default();
-    let server = Server { hub, cluster: None, namespace, timeout };
-    let each = snapshot.clusters.iter().map(|it| of_cluster(server, it, &tables.apis));
+    let hub = match source {
+        FleetSource::Hub(hub) => hub,
+        FleetSource::Contexts(contexts) => {
+            let clusters = Box::pin(of_contexts(contexts, snapshot, &tables.apis, timeout)).await;
+            return Input { tables, to, hub: Usage::default(), clusters };
+        }
+    };
+    let server = Server { client: hub, source: list::Source::Hub, namespace, timeout };
+    let each = snapshot.clusters.iter().map(|cluster| {
+        let source = list::Source::Cluster(&cluster.name);
+        of_cluster(Server { source, ..server }, cluster, &tables.apis)
+    });
     let each: Vec<_> = each.collect();
     let clusters = stream::iter(each).buffer_unordered(PARALLEL).collect().await;
     let mut usage = Usage::default();
@@ -49,7 +62,7 @@ pub async fn read(
 
 /// Reads the facts for a plan of these clusters, or of all if none is named.
 pub async fn observe(
-    hub: &Client,
+    source: &FleetSource,
     clusters: Vec<String>,
     tables: Tables,
     now: Timestamp,
@@ -59,20 +72,42 @@ pub async fn observe(
     let request = Request { kinds, hub_kinds, clusters, ..Request::default() };
     // Only Clusters have the versions, so a plan needs the right to list them.
     let denied = || Error::Clusters(Failure::DeniedByHub);
-    let mut snapshot = match crate::read(hub, &request, now).await {
+    let mut snapshot = match crate::read(source, &request, now).await {
         Err(Error::Denied) => return Err(denied()),
         other => other?,
     };
     if snapshot.hub.iter().any(|it| !it.is_readable(kind::CLUSTER)) {
         return Err(denied());
     }
-    let input = read(hub, &snapshot, tables, None, request.timeout).await;
+    let input = read(source, &snapshot, tables, None, request.timeout).await;
     snapshot.set_input(input);
     Ok(upgrade::observe(&snapshot))
 }
 
-async fn of_cluster(hub: Server<'_>, cluster: &Cluster, apis: &Apis) -> (String, Usage) {
-    let server = Server { cluster: Some(&cluster.name), ..hub };
+/// Leaves out the contexts with an outage, since no rule runs on them.
+async fn of_contexts(
+    contexts: &Contexts,
+    snapshot: &Snapshot,
+    apis: &Apis,
+    timeout: Duration,
+) -> BTreeMap<String, Usage> {
+    let namespace = snapshot.namespace.as_deref().unwrap_or_default();
+    let mut clients = Vec::new();
+    for cluster in &snapshot.clusters {
+        if let Some(context) = contexts.named(&cluster.name).filter(|_| cluster.ready) {
+            clients.extend(context.client_that_answered().await.map(|it| (cluster, it)));
+        }
+    }
+    let pass = contexts.progress().begin("Looking for old APIs", clients.len());
+    let mut each = Vec::new();
+    for (cluster, client) in &clients {
+        let server = Server { client, source: list::Source::Direct, namespace, timeout };
+        each.push(pass.count(&cluster.name, of_cluster(server, cluster, apis)));
+    }
+    stream::iter(each).buffer_unordered(PARALLEL).collect().await
+}
+
+async fn of_cluster(server: Server<'_>, cluster: &Cluster, apis: &Apis) -> (String, Usage) {
     let mut usage = Usage::default();
     if cluster.ready {
         // The metric comes first, since a list in a deprecated version would set the metric.

@@ -1,4 +1,4 @@
-//! Requests to the hub, or to a cluster through it. A failure becomes a reason with a fix.
+//! Requests to the hub, to a cluster through it, or to a plain context. A failure becomes a reason with a fix.
 
 use std::time::Duration;
 
@@ -8,16 +8,15 @@ use kogge_client::{Client, encode};
 use kogge_model::{Resource, json::text};
 use serde_json::Value;
 
-use crate::list::{ASK, Failure};
+use crate::list::{ASK, Failure, Source};
 
 /// A list with more pages counts as one without an end.
 const MOST_PAGES: usize = 5000;
 
 #[derive(Clone, Copy)]
 pub struct Server<'a> {
-    pub hub: &'a Client,
-    /// `None` for the hub itself.
-    pub cluster: Option<&'a str>,
+    pub client: &'a Client,
+    pub source: Source<'a>,
     /// Empty for all namespaces.
     pub namespace: &'a str,
     pub timeout: Duration,
@@ -26,18 +25,21 @@ pub struct Server<'a> {
 impl Server<'_> {
     /// `right` completes the sentence "You may not", such as `get /metrics`.
     pub async fn text(self, path: &str, right: &str) -> Result<String, Unread> {
-        let prefix = self.cluster.map(|it| format!("/clusters/{}", encode(it))).unwrap_or_default();
-        match tokio::time::timeout(self.timeout, self.hub.raw(&(prefix + path))).await {
+        let prefix = match self.source {
+            Source::Cluster(name) => format!("/clusters/{}", encode(name)),
+            _ => String::new(),
+        };
+        match tokio::time::timeout(self.timeout, self.client.raw(&(prefix + path))).await {
             Ok(Ok(body)) => Ok(body),
-            Err(_) => Err(unread(&Failure::Timeout(self.timeout))),
+            Err(_) => Err(self.unread(&Failure::Timeout(self.timeout))),
             Ok(Err(it)) if !it.is_forbidden() => {
-                Err(unread(&Failure::Unavailable(it.fault.to_string())))
+                Err(self.unread(&Failure::Unavailable(it.fault.to_string())))
             }
             Ok(Err(it)) if it.fault.to_string().contains("clusters/proxy") => {
-                Err(unread(&Failure::NoProxy))
+                Err(self.unread(&Failure::NoProxy))
             }
             Ok(Err(_)) => {
-                let place = if self.cluster.is_some() { "cluster" } else { "hub" };
+                let place = if matches!(self.source, Source::Hub) { "hub" } else { "cluster" };
                 let reason = format!("You may not {right} on the {place}.");
                 Err(Unread { reason, fix: ASK.to_owned() })
             }
@@ -46,7 +48,9 @@ impl Server<'_> {
 
     pub async fn json(self, path: &str, right: &str) -> Result<Value, Unread> {
         let value = serde_json::from_str(&self.text(path, right).await?).ok();
-        value.filter(Value::is_object).ok_or_else(|| invalid("the response is not a JSON object"))
+        value
+            .filter(Value::is_object)
+            .ok_or_else(|| self.invalid("the response is not a JSON object"))
     }
 
     /// Passes each object of a list to `visit`, and keeps none.
@@ -65,7 +69,7 @@ impl Server<'_> {
             let items = match page.get_mut("items").map(Value::take) {
                 Some(Value::Array(items)) => items,
                 Some(Value::Null) => Vec::new(),
-                _ => return Err(invalid("the response is not a list of objects")),
+                _ => return Err(self.invalid("the response is not a list of objects")),
             };
             for mut item in items.into_iter().filter(Value::is_object) {
                 // Kubernetes leaves the kind out of list items.
@@ -78,15 +82,19 @@ impl Server<'_> {
                 token => path = format!("{first}&continue={}", encode(token)),
             }
         }
-        Err(invalid("the list has no last page"))
+        Err(self.invalid("the list has no last page"))
     }
-}
 
-/// The kind appears only in the text of a denial, which [`Server::text`] writes itself.
-fn unread(failure: &Failure) -> Unread {
-    failure.unread(kind::CLUSTER)
-}
+    /// The kind appears only in the text of a denial, which [`Self::text`] writes itself.
+    fn unread(self, failure: &Failure) -> Unread {
+        let mut unread = failure.unread(kind::CLUSTER);
+        if let (Source::Direct, Some(fix)) = (self.source, failure.direct_fix()) {
+            fix.clone_into(&mut unread.fix);
+        }
+        unread
+    }
 
-fn invalid(why: &str) -> Unread {
-    unread(&Failure::Unavailable(why.to_owned()))
+    fn invalid(self, why: &str) -> Unread {
+        self.unread(&Failure::Unavailable(why.to_owned()))
+    }
 }

@@ -21,7 +21,8 @@ async fn usage(answer: impl Fn(&str) -> Option<(u16, String)> + Send + 'static) 
     let snapshot = Snapshot { clusters, ..Snapshot::default() };
     // It reads in a task, as the console does.
     let task = tokio::spawn(async move {
-        read(&hub, &snapshot, Tables::default(), None, Duration::from_mins(1)).await
+        read(&FleetSource::Hub(hub), &snapshot, Tables::default(), None, Duration::from_mins(1))
+            .await
     });
     task.await.unwrap().clusters.remove("eu").unwrap()
 }

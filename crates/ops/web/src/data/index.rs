@@ -65,6 +65,10 @@ pub async fn of_hub(visit: &Visit) -> Result<Index> {
     for resource in
         searched(api::with_timeout(async { Ok(visit.client().discover().await?) }).await?)
     {
+        // The hub of a trial is a detail of the console, so its own objects are no results.
+        if visit.trial().is_some() && !is_in_fleet_view(&resource) {
+            continue;
+        }
         lists.extend(
             visit.namespaces(&resource).await?.into_iter().map(|it| (resource.clone(), it)),
         );

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::kind;
-use kogge_client::Client;
+use kogge_survey::FleetSource;
 use tokio::{
     sync::{Semaphore, watch},
     time::timeout,
@@ -80,7 +80,7 @@ impl Visit {
     pub async fn survey<T, F>(
         &self,
         name: &'static str,
-        read: impl Fn(Client, Timestamp) -> F + Send + 'static,
+        read: impl Fn(FleetSource, Timestamp) -> F + Send + 'static,
     ) -> Result<Survey<T>>
     where
         T: Send + Sync + 'static,
@@ -92,8 +92,8 @@ impl Visit {
         }
         // With the rights in the key, a user who loses a role loses its results too.
         let key = format!("{name} {}", hash(&format!("{rights:?}")));
-        let client = self.client().clone();
-        let read = move |now| read(client.clone(), now);
+        let source = self.viewer.source.clone();
+        let read = move |now| read(source.clone(), now);
         let fill = |state| repeat(read, self.now, state);
         let mut state = self.viewer.cache.subscribe(key, RESULT_LIFE.unsigned_abs(), fill);
         self.follow(&state);

@@ -11,6 +11,7 @@ use std::{
 use http::StatusCode;
 use kogge_client::Client;
 use kogge_model::{locks, object};
+use kogge_survey::FleetSource;
 use serde_json::{Value, json};
 use tokio::{sync::OnceCell, time::Instant};
 
@@ -31,6 +32,8 @@ type Review = Arc<OnceCell<Result<Arc<Rights>>>>;
 pub struct Viewer {
     pub name: String,
     pub client: Client,
+    /// Checks, costs and plans read from here. In a trial, `client` leads to a hub in memory.
+    pub source: FleetSource,
     pub(super) cache: Cache,
     reviews: Mutex<BTreeMap<String, (Instant, Review)>>,
     /// The namespaces that the user has opened, the latest first.
@@ -49,7 +52,15 @@ impl Viewer {
         let account = name.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':'));
         let namespaces =
             Mutex::new(vec![account.map_or("default", |(namespace, _)| namespace).to_owned()]);
-        Ok(Self { name, client, cache: Cache::new(), reviews: Mutex::default(), namespaces })
+        let source = FleetSource::Hub(client.clone());
+        Ok(Self {
+            name,
+            client,
+            source,
+            cache: Cache::new(),
+            reviews: Mutex::default(),
+            namespaces,
+        })
     }
 
     /// Returns the rights in a namespace. For an empty one, returns those in the whole fleet.

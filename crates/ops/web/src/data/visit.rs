@@ -17,6 +17,7 @@ use futures::{
 use jiff::Timestamp;
 use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, locks, object, rbac::OWN_NAMESPACES_PATH};
+use kogge_survey::contexts::Contexts;
 use serde_json::Value;
 use tokio::{
     sync::watch::{Receiver, Sender},
@@ -87,6 +88,11 @@ impl Visit {
 
     pub fn client(&self) -> &Client {
         &self.viewer.client
+    }
+
+    /// Returns the contexts of a read-only trial. `None` on a lasting hub.
+    pub fn trial(&self) -> Option<&Contexts> {
+        self.viewer.source.contexts()
     }
 
     /// Returns a client that reaches a cluster as the user, or the hub for an empty name.

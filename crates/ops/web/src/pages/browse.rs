@@ -18,9 +18,9 @@ use crate::{
 const FIRST_KIND: &str = "services";
 
 pub async fn page(visit: &Visit) -> Result<Page> {
-    let cluster = link::checked_name("on", visit.param("on"))?;
+    let cluster = link::checked_name("on", cluster(visit))?;
     let namespace = link::checked_name("namespace", visit.param("namespace"))?;
-    let wanted = Some(visit.param("kind")).filter(|it| !it.is_empty()).unwrap_or(FIRST_KIND);
+    let wanted = kind(visit);
     let clusters = Cluster::all(visit).await.optional()?.unwrap_or_default();
     // The form stays if a cluster does not answer, so that the user can choose another.
     let kinds = kinds(visit, cluster).await;
@@ -38,7 +38,8 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         Err(problem) => Err(problem),
     };
     let places = clusters.iter().map(|it| (it.name.as_str(), it.name.as_str()));
-    let places: Vec<_> = [("", "The hub")].into_iter().chain(places).collect();
+    let hub = visit.trial().is_none().then_some(("", "The hub"));
+    let places: Vec<_> = hub.into_iter().chain(places).collect();
     let mut names: Vec<_> =
         kinds.iter().flatten().map(|(name, _)| (name.as_str(), name.as_str())).collect();
     if !names.contains(&(wanted, wanted)) {
@@ -56,6 +57,18 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let get = command!("kubectl{} get {}", context, wanted);
     let command = if is_namespaced { command!("{} {}", get, scope(namespace)) } else { get };
     Ok(Page::of_section(Section::BROWSE, command.to_string(), body))
+}
+
+/// The chosen cluster. The default is the hub, or in a trial the first context.
+pub(super) fn cluster(visit: &Visit) -> &str {
+    match visit.param("on") {
+        "" => visit.trial().and_then(|it| it.clusters().next()).map_or("", |it| &it.name),
+        chosen => chosen,
+    }
+}
+
+pub(super) fn kind(visit: &Visit) -> &str {
+    Some(visit.param("kind")).filter(|it| !it.is_empty()).unwrap_or(FIRST_KIND)
 }
 
 /// The preferred version of each kind, by names such as `deployments.apps`.

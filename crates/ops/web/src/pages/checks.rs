@@ -36,14 +36,14 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let (group, _) = *tab.ok_or_else(|| {
         Problem::invalid("tab: it must be health, performance, security or versions")
     })?;
-    let read = move |client, now| async move {
-        let report = kogge_survey::check(&client, Some(group), now).await;
+    let read = move |source, now| async move {
+        let report = kogge_survey::check(&source, Some(group), now).await;
         report.map_err(|it| Problem::unavailable(kogge_model::chain(&it)))
     };
     let survey = visit.survey(group.name(), read).await?;
     let body = html! {
         (tabs(visit, group))
-        (surveyed::body(&survey, |it| report(visit, it)))
+        (surveyed::body(visit, &survey, |it| report(visit, it)))
     };
     let page = Page::of_section(
         Section::CHECKS,

@@ -38,8 +38,9 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         visit.list::<Pod>(Query::all(Resource::pods()).clusters(&[name])),
         gossip::observers(visit, name),
     );
-    let nodes = nodes.optional()?;
-    let pods = pods.optional()?;
+    // An empty table would claim that such a cluster has nothing.
+    let nodes = nodes.optional()?.filter(|it| !it.is_empty() || !cluster.lacks_figures());
+    let pods = pods.optional()?.filter(|it| !it.is_empty() || !cluster.lacks_figures());
     let held = holds::card(visit, &cluster.holds).await?;
     let node_table = match nodes.clone() {
         Some(nodes) => super::decisions::nodes(visit, nodes).await?,
@@ -55,20 +56,24 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     let problems = typed.status.conditions.iter().filter(|it| is_problem(it));
     let problems: Vec<String> =
         problems.filter(|it| !it.kind.ends_with("Held")).map(message).collect();
+    // In a trial the Cluster is a detail of the console, and its conditions advise a join.
+    let context = visit.trial().and_then(|it| it.named(name)).map(|it| it.own.name.as_str());
     let body = html! {
         (held)
         @if !problems.is_empty() { (parts::notice(cluster.status.tone, problems.join("\n"))) }
-        @for it in restrictions(&typed.status.conditions) {
+        @for it in restrictions(&typed.status.conditions).filter(|_| context.is_none()) {
             (parts::notice(Tone::Busy, format!("{}: {}", it.kind, message(it))))
         }
-        @if !cluster.is_ready {
-            p.muted { "The figures below are those of its last report." }
+        @if !cluster.lacks_figures() {
+            @if !cluster.is_ready {
+                p.muted { "The figures below are those of its last report." }
+            }
+            (strip(&cluster))
         }
-        (strip(&cluster))
-        div.columns { (details(&typed, nodes.as_deref().unwrap_or_default())) (observers?) }
+        div.columns { (details(&typed, context, nodes.as_deref().unwrap_or_default())) (observers?) }
         (node_table)
         @if let Some(pods) = pods { (tables::pods(visit, pods)) }
-        (tables::conditions(visit, &object))
+        @if context.is_none() { (tables::conditions(visit, &object)) }
     };
     let taints = &typed.spec.taints;
     let is_cordoned = taints.iter().any(|it| it.key == CORDON_TAINT);
@@ -91,7 +96,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         a.button href={ (Section::WORKLOADS.path) (link::query(&[("cluster", name)])) } {
             "Workloads"
         }
-        a.button href=(link::tab(&key, "yaml")) { "YAML" }
+        @if context.is_none() { a.button href=(link::tab(&key, "yaml")) { "YAML" } }
     };
     Ok(Page {
         section: Some(Section::FLEET),
@@ -134,7 +139,8 @@ fn strip(cluster: &Cluster) -> Markup {
     }
 }
 
-fn details(cluster: &fleet::Cluster, nodes: &[Arc<Node>]) -> Markup {
+/// `context` is the cluster's context in a trial.
+fn details(cluster: &fleet::Cluster, context: Option<&str>, nodes: &[Arc<Node>]) -> Markup {
     let fleet::Cluster { metadata, spec, status, .. } = cluster;
     let mut versions = BTreeMap::<&str, usize>::new();
     for it in nodes {
@@ -144,7 +150,9 @@ fn details(cluster: &fleet::Cluster, nodes: &[Arc<Node>]) -> Markup {
         versions.iter().map(|(version, nodes)| format!("{version} on {}", count(*nodes, "node")));
     let labels = metadata.labels.iter().map(|(key, value)| format!("{key}={value}"));
     let taints = spec.taints.iter().map(|it| format!("{}:{}", it.key, it.effect));
+    let joined = metadata.creation_timestamp.filter(|_| context.is_none());
     let connection = match spec.sync_mode {
+        _ if let Some(context) = context => format!("Your context {context}"),
         SyncMode::Pull => "Its agent dials the hub".to_owned(),
         SyncMode::Push => format!("The hub dials {}", without_credentials(&spec.api_endpoint)),
     };
@@ -154,7 +162,7 @@ fn details(cluster: &fleet::Cluster, nodes: &[Arc<Node>]) -> Markup {
         ("Provider", spec.provider.clone()),
         ("Region", spec.region.clone()),
         ("Connection", connection),
-        ("Joined", metadata.creation_timestamp.map(|it| it.to_string()).unwrap_or_default()),
+        ("Joined", joined.map(|it| it.to_string()).unwrap_or_default()),
         ("Labels", labels.collect::<Vec<_>>().join("\n")),
         ("Taints", taints.collect::<Vec<_>>().join("\n")),
     ];

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_client::Client;
 use kogge_cost::{Bill, By, Cost, PARTS, Period, Report, Saving, View};
 use kogge_model::{chain, command, shell::Command};
+use kogge_survey::FleetSource;
 use maud::{Markup, html};
 
 use crate::{
@@ -43,8 +43,10 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     };
     let body = html! {
         (form::filter(visit, &[], fields))
-        (surveyed::body(&survey, |bill| report(visit, &bill.report(&view))))
+        (surveyed::body(visit, &survey, |bill| report(visit, &bill.report(&view))))
     };
+    // The command of a trial selects contexts instead.
+    let patterns = if visit.trial().is_some() { "" } else { patterns };
     let page = Page::of_section(Section::COST, command(&view, patterns), body);
     Ok(surveyed::page(visit, &survey, page))
 }
@@ -61,10 +63,10 @@ fn choice<T: Default>(
     }
 }
 
-async fn read(hub: Client, now: Timestamp) -> Result<Bill> {
+async fn read(source: FleetSource, now: Timestamp) -> Result<Bill> {
     let failed = |it: &dyn std::error::Error| Problem::unavailable(chain(it));
-    let sheet = kogge_survey::cost::sheet(&hub).await.map_err(|it| failed(&it))?;
-    let fleet = kogge_survey::cost::fleet(&hub, &[], Duration::ZERO, now).await;
+    let sheet = kogge_survey::cost::sheet(&source).await.map_err(|it| failed(&it))?;
+    let fleet = kogge_survey::cost::fleet(&source, &[], Duration::ZERO, now).await;
     let fleet = fleet.map_err(|it| failed(&it))?;
     let bill = tokio::task::spawn_blocking(move || Bill::of(&fleet, &sheet)).await;
     let bill = bill.map_err(|it| failed(&it))?;

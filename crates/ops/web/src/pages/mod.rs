@@ -23,6 +23,7 @@ mod pod_tree;
 mod resilience;
 mod rollouts;
 mod search;
+pub mod trial;
 mod upgrade;
 mod workloads;
 
@@ -41,6 +42,7 @@ use crate::{
 
 /// `path` has the segments below `/ui`.
 pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
+    trial::check_path(visit, path)?;
     // A link must work even if the user has more namespaces than a session shows.
     if let ["git" | "applications" | "objects" | "actions", .., namespace, _] = *path
         && namespace != link::NO_NAMESPACE
@@ -85,6 +87,9 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
 
 /// Returns the sections in which the user may see something.
 pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
+    if visit.trial().is_some() {
+        return Ok(trial::SECTIONS.into());
+    }
     let rights = visit.rights("").await?;
     let may_list = |resource| rights.allow("list", &resource, "");
     let mut sees_applications = false;

@@ -17,7 +17,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::decisions;
+use super::{decisions, trial};
 use crate::{
     data::{Query, Visit, api},
     link,
@@ -55,7 +55,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         visit.list::<Value>(Query::all(kind::AUTOSCALER.resource())),
         visit.list::<Node>(Query::all(Resource::nodes()).labels(well_known::CLUSTER_LABEL)),
     );
-    let autoscalers = autoscalers.optional()?;
+    let autoscalers = autoscalers.optional()?.filter(|_| visit.trial().is_none());
     let nodes = if autoscalers.is_some() { nodes.optional()? } else { Some(nodes?) };
     let page =
         Paged::of(&visit.params, "autoscalers", autoscalers.as_deref().unwrap_or_default(), 3);
@@ -79,7 +79,9 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         (form::text(visit, "cluster", "Clusters, such as eu-*"))
         @if autoscalers.is_some() { (form::select("hours", "Time", chosen, &HOURS)) }
     };
+    let unread = trial::unread_clusters(visit).await?;
     let body = html! {
+        (unread)
         (form::filter(visit, &[], fields))
         @for it in cards { (it) }
         (page)

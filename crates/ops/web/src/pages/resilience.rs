@@ -28,13 +28,13 @@ pub async fn page(visit: &Visit) -> Result<Page> {
             ..page.fixed()
         });
     }
-    let survey = visit
-        .survey(
-            "resilience",
-            |client, _| async move { api::plan(&client, &Request::Resilience).await },
-        )
-        .await?;
-    let body = surveyed::body(&survey, |it| show(visit, it));
+    let client = visit.client().clone();
+    let read = move |_, _| {
+        let client = client.clone();
+        async move { api::plan(&client, &Request::Resilience).await }
+    };
+    let survey = visit.survey("resilience", read).await?;
+    let body = surveyed::body(visit, &survey, |it| show(visit, it));
     Ok(surveyed::page(
         visit,
         &survey,

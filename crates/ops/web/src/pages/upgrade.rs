@@ -16,8 +16,8 @@ use crate::{
 
 pub async fn page(visit: &Visit) -> Result<Page> {
     let to = Some(visit.param("to")).filter(|it| !it.is_empty()).map(str::parse::<Minor>);
-    let survey = visit.survey("upgrade", |client, now| async move {
-        let observed = kogge_survey::versions::observe(&client, Vec::new(), Tables::default(), now);
+    let survey = visit.survey("upgrade", |source, now| async move {
+        let observed = kogge_survey::versions::observe(&source, Vec::new(), Tables::default(), now);
         observed.await.map_err(|it| Problem::unavailable(kogge_model::chain(&it)))
     });
     let survey = survey.await?;
@@ -27,7 +27,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         @match &to {
             Err(error) => { (parts::notice(Tone::Warn, error.to_string())) }
             Ok(to) => {
-                (surveyed::body(&survey, |it| {
+                (surveyed::body(visit, &survey, |it| {
                     show(visit, &upgrade::decide(it, &Options { to: *to, ..Options::default() }))
                 }))
             }

@@ -98,6 +98,11 @@ impl Cluster {
         }
     }
 
+    /// Whether zeros would stand for figures that the cluster could not report.
+    pub fn lacks_figures(&self) -> bool {
+        self.nodes.total == 0 && self.pods.used == 0 && self.status.tone.is_problem()
+    }
+
     /// Returns a tone for each percent of the nodes.
     pub fn node_tones(&self) -> impl Iterator<Item = Tone> {
         let ready = self.nodes.percent();
@@ -171,6 +176,7 @@ fn troubled(problem: &Condition) -> Status {
     let text = match problem.kind.as_str() {
         condition::HUB_RECOVERING => "waits for the hub",
         condition::AHEAD_OF_HUB => "ahead of the hub",
+        condition::REPORT_INCOMPLETE if problem.reason == reason::RIGHTS_MISSING => "lacks rights",
         _ => &problem.reason,
     };
     Status::new(Tone::Warn, text)

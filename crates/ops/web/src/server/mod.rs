@@ -20,6 +20,7 @@ use http::{Method, Request, Response, StatusCode, request::Parts};
 use jiff::Timestamp;
 use kogge_api::kind;
 use kogge_client::Client;
+use kogge_survey::{FleetSource, contexts::Contexts};
 
 pub use self::{
     oidc::{Oidc, Provider},
@@ -56,7 +57,7 @@ impl Console {
         port: u16,
         now: fn() -> Timestamp,
     ) -> std::result::Result<(Self, String), String> {
-        let viewer = Arc::new(Viewer::connect(client).await.map_err(|it| it.message)?);
+        let viewer = Viewer::connect(client).await.map_err(|it| it.message)?;
         if let Err(error) =
             viewer.client.resource_of_kind(kind::CLUSTER.group, kind::CLUSTER.name).await
         {
@@ -65,15 +66,25 @@ impl Console {
         if let Some(namespace) = namespace {
             viewer.remember(namespace);
         }
+        Ok(Self::on_loopback(viewer, port, now))
+    }
+
+    /// Like [`Self::for_user`], for a read-only trial. `hub` has a Cluster for each of the contexts.
+    pub async fn for_trial(
+        hub: Client,
+        contexts: Contexts,
+        port: u16,
+        now: fn() -> Timestamp,
+    ) -> std::result::Result<(Self, String), String> {
+        let mut viewer = Viewer::connect(hub).await.map_err(|it| it.message)?;
+        viewer.source = FleetSource::Contexts(contexts);
+        Ok(Self::on_loopback(viewer, port, now))
+    }
+
+    fn on_loopback(viewer: Viewer, port: u16, now: fn() -> Timestamp) -> (Self, String) {
         let key = sessions::secret();
-        Ok((
-            Self {
-                entry: Entry::with_key(viewer, &key),
-                sessions: Sessions::on_loopback(port),
-                now,
-            },
-            key,
-        ))
+        let entry = Entry::with_key(Arc::new(viewer), &key);
+        (Self { entry, sessions: Sessions::on_loopback(port), now }, key)
     }
 
     /// A console behind TLS. Its users sign in with a token or with OpenID Connect.

@@ -43,6 +43,7 @@ impl Target {
         let segments: Vec<&str> = self.segments.iter().map(String::as_str).collect();
         let mut page =
             pages::render(visit, &segments).await.unwrap_or_else(|it| Page::of_problem(&it));
+        pages::trial::set_command(visit, &segments, &mut page);
         if visit.omits_namespaces() {
             page.body = html! {
                 (page.body)

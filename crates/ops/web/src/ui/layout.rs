@@ -26,6 +26,12 @@ pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
         a.skip href="#main" { "Skip to the content" }
         (sidebar(visit, frame, page.section))
         div.sheet {
+            @if visit.trial().is_some() {
+                p #trial.notice.idle {
+                    b { "Read-only trial." }
+                    " kogge sends no write to your clusters, and keeps nothing after Ctrl-C."
+                }
+            }
             p #stale.notice.warn role="alert" hidden {}
             @if let Some(it) = &frame.notice { div #stored role="status" { (it) } }
             main #main tabindex="-1" data-live[page.is_live] { (page.content()) }
@@ -78,8 +84,10 @@ fn menu(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
                 }
             }
             div.user {
-                span title=(visit.viewer.name) {
-                    (visit.viewer.name.trim_start_matches("system:serviceaccount:"))
+                @if visit.trial().is_some() { span { "Your kubeconfig, read-only" } } @else {
+                    span title=(visit.viewer.name) {
+                        (visit.viewer.name.trim_start_matches("system:serviceaccount:"))
+                    }
                 }
                 @if frame.can_sign_out {
                     form method="post" action="/ui/sign-out" {

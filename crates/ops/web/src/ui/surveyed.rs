@@ -1,5 +1,7 @@
 //! The parts of a page that shows a [`Survey`]: its result, its age, and the link that repeats it.
 
+use std::time::Duration;
+
 use maud::{Markup, html};
 
 use super::{Page, parts};
@@ -11,9 +13,16 @@ use crate::{
     rows::Tone,
 };
 
-pub fn body<T>(survey: &Survey<T>, show: impl FnOnce(&T) -> Markup) -> Markup {
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+pub fn body<T>(visit: &Visit, survey: &Survey<T>, show: impl FnOnce(&T) -> Markup) -> Markup {
+    let contexts = visit.trial().filter(|_| survey.last.is_none());
+    if contexts.is_some() {
+        visit.expire_after(PROGRESS_INTERVAL);
+    }
     let waiting = html! {
         "The console is reading the fleet. "
+        @if let Some(line) = contexts.and_then(|it| it.progress().line()) { (line) ". " }
         noscript { "Reload the page to see the result." }
     };
     match survey.last.as_ref().map(|it| &it.result) {

@@ -60,12 +60,15 @@ impl View {
     pub fn page(self, visit: &Visit, command: String, body: &Markup) -> Page {
         let query = link::query(&[("q", visit.param("q"))]);
         let body = html! {
-            div.tabs {
-                nav aria-label="Views" {
-                    @for (view, path) in Self::ALL {
-                        a   href={ (path) (query.trim_end_matches('?')) }
-                            aria-current=[(view == self).then_some("page")]
-                        { (format!("{view:?}")) }
+            // The other views have only objects of a hub.
+            @if visit.trial().is_none() {
+                div.tabs {
+                    nav aria-label="Views" {
+                        @for (view, path) in Self::ALL {
+                            a   href={ (path) (query.trim_end_matches('?')) }
+                                aria-current=[(view == self).then_some("page")]
+                            { (format!("{view:?}")) }
+                        }
                     }
                 }
             }

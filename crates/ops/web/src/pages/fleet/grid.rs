@@ -82,19 +82,23 @@ fn large(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {
                     span { (it) }
                 }
             }
-            p.facts {
-                span { (count(cluster.nodes.total, "node")) }
-                span { (count(cluster.pods.used, "pod")) }
-            }
-            dl {
-                dt { "CPU" }
-                dd { (gauge(cluster.milli_cpu)) }
-                dt { "Memory" }
-                dd { (gauge(cluster.memory_bytes)) }
-                dt { "Workloads" }
-                dd.gauge {
-                    (parts::tone_bar(workloads.iter().copied()))
-                    span { (healthy) "/" (workloads.len()) }
+            @if cluster.lacks_figures() {
+                p.facts { "Its nodes and its usage are unknown." }
+            } @else {
+                p.facts {
+                    span { (count(cluster.nodes.total, "node")) }
+                    span { (count(cluster.pods.used, "pod")) }
+                }
+                dl {
+                    dt { "CPU" }
+                    dd { (gauge(cluster.milli_cpu)) }
+                    dt { "Memory" }
+                    dd { (gauge(cluster.memory_bytes)) }
+                    dt { "Workloads" }
+                    dd.gauge {
+                        (parts::tone_bar(workloads.iter().copied()))
+                        span { (healthy) "/" (workloads.len()) }
+                    }
                 }
             }
         }

@@ -13,7 +13,7 @@ use kogge_api::kind;
 use kogge_model::text::count;
 use maud::{Markup, html};
 
-use super::{alarms::banners, applications, holds, workloads};
+use super::{alarms::banners, applications, holds, trial, workloads};
 use crate::{
     data::Visit,
     kinds,
@@ -62,13 +62,16 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let cells = cells(&clusters, &workloads);
     let may_join = visit.rights("").await?.allow("create", &kind::CLUSTER.resource(), "");
     let sees_git = visit.rights("").await?.allow("list", &kind::KUSTOMIZATION.resource(), "");
+    let is_trial = visit.trial().is_some();
+    let third = if is_trial { nodes_figure(&clusters) } else { holds_figure(&holds, sees_git) };
     let body = html! {
         (banners(&alarms))
+        (trial::notes(visit))
         (parts::notices(foreign.progress().as_slice()))
-        (strip(&clusters, &workloads, &holds, sees_git))
+        (strip(&clusters, &workloads, &third))
         (held)
         (grid::grid(&cells, may_join, &table::table(visit, &cells)?))
-        div.columns { (first_workloads(&catalog, &workloads, may_join)) (activity) }
+        div.columns { (first_workloads(&catalog, &workloads, may_join)) @if !is_trial { (activity) } }
     };
     let sum = |of: fn(&Cluster) -> i64| {
         usize::try_from(clusters.iter().map(|it| of(it)).sum::<i64>()).unwrap_or(0)
@@ -111,32 +114,36 @@ fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'
     clusters.iter().map(cell).collect()
 }
 
-fn strip(
-    clusters: &[Arc<Cluster>],
-    workloads: &[Workload],
-    holds: &[Hold],
-    sees_git: bool,
-) -> Markup {
+fn holds_figure(holds: &[Hold], sees_git: bool) -> Markup {
+    let changes = match holds.len() {
+        _ if !sees_git => "that you may see",
+        1 => "change",
+        _ => "changes",
+    };
+    figure("Held for approval", holds.len(), changes, tone_bar(holds.iter().map(|_| Tone::Warn)))
+}
+
+fn nodes_figure(clusters: &[Arc<Cluster>]) -> Markup {
+    let nodes: Usage = clusters.iter().filter(|it| it.is_ready).map(|it| it.nodes).sum();
+    let tones = (0..nodes.total).map(|it| if it < nodes.used { Tone::Good } else { Tone::Bad });
+    figure("Nodes ready", nodes.used, &format!("of {}", nodes.total), tone_bar(tones))
+}
+
+fn strip(clusters: &[Arc<Cluster>], workloads: &[Workload], third: &Markup) -> Markup {
     let ready = clusters.iter().filter(|it| it.is_ready && it.recovery.is_none()).count();
     let is_recovering = clusters.iter().any(|it| it.recovery.is_some());
     let label = if is_recovering { "Clusters that get changes" } else { "Clusters ready" };
     let healthy = workloads.iter().filter(|it| it.status.tone == Tone::Good).count();
     let cpu: Usage = clusters.iter().filter(|it| it.is_ready).map(|it| it.milli_cpu).sum();
     let of = |all: usize| format!("of {all}");
-    let changes = match holds.len() {
-        _ if !sees_git => "that you may see",
-        1 => "change",
-        _ => "changes",
-    };
     let cluster_bar = tone_bar(clusters.iter().map(|it| it.status.tone));
     let workload_bar = tone_bar(workloads.iter().map(|it| it.status.tone));
-    let hold_bar = tone_bar(holds.iter().map(|_| Tone::Warn));
     let cores = format!("of {} cores", parts::cores(cpu.total));
     html! {
         div.strip.card {
             (figure(label, ready, &of(clusters.len()), cluster_bar))
             (figure("Workloads healthy", healthy, &of(workloads.len()), workload_bar))
-            (figure("Held for approval", holds.len(), changes, hold_bar))
+            (third)
             (figure("CPU requested", parts::cores(cpu.used), &cores, parts::bar(cpu)))
         }
     }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::Subject;
 use crate::{
     data::{Visit, api},
-    pages::lists::cell,
+    pages::{lists::cell, trial},
     problem::Result,
     rows::reference,
     ui::parts,
@@ -26,7 +26,11 @@ pub(super) async fn card(visit: &Visit, subject: &Subject) -> Markup {
     facts.push(("Labels", parts::labels(&subject.object)));
     let mut links = Vec::new();
     for key in related(subject).filter(|_| subject.proxy.is_empty()).collect::<Vec<_>>() {
-        links.extend(visit.link_to(&key).await.map(|link| (key, link)));
+        let link = match visit.trial() {
+            Some(_) => Some(trial::link_to_owner(&key)),
+            None => visit.link_to(&key).await,
+        };
+        links.extend(link.map(|link| (key, link)));
     }
     let links = html! {
         @for (key, link) in links {

@@ -38,15 +38,18 @@ pub(super) async fn recovery(visit: &Visit, clusters: &[Arc<Cluster>]) -> Result
     Ok(Some(alarm))
 }
 
-pub(super) fn problems(catalog: &Catalog, workloads: &[Workload]) -> Vec<Alarm> {
+/// The contexts of a trial fail for reasons of their own, so only equal messages share an alarm.
+pub(super) fn problems(visit: &Visit, catalog: &Catalog, workloads: &[Workload]) -> Vec<Alarm> {
     // A recovery has its own alarm, and holds have their own card.
     const ELSEWHERE: [&str; 3] =
         [condition::HUB_RECOVERING, condition::FAILOVER_HELD, condition::DELETIONS_HELD];
-    let mut by_cause = BTreeMap::<(bool, bool, &str), Vec<&Cluster>>::new();
+    let mut by_cause = BTreeMap::<(bool, bool, &str, &str), Vec<&Cluster>>::new();
     for it in catalog.clusters.iter().filter(|it| it.status.tone.is_problem()) {
         let cause = it.problem.as_ref().map_or("", |it| &it.kind);
         if !ELSEWHERE.contains(&cause) {
-            by_cause.entry((!it.is_dead, it.is_ready, cause)).or_default().push(it);
+            let message = it.problem.as_ref().filter(|_| visit.trial().is_some());
+            let message = message.map_or("", Condition::cause);
+            by_cause.entry((!it.is_dead, it.is_ready, cause, message)).or_default().push(it);
         }
     }
     let alarms = by_cause.values().map(|it| of_clusters(it, catalog, workloads));

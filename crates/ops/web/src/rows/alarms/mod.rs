@@ -105,7 +105,7 @@ pub async fn read(
         sources.extend(visit.visible::<GitObject>(Query::all(it.resource())).await?);
     }
     let mut all = Vec::from_iter(clusters::recovery(visit, &catalog.clusters).await?);
-    all.extend(clusters::problems(catalog, workloads));
+    all.extend(clusters::problems(visit, catalog, workloads));
     all.extend(applications::problems(catalog, applications, workloads, &sources));
     // A shared banner names only its first alarms, and those with stages have a known production.
     all.sort_by_key(|it| (it.rank, it.stage.is_empty()));

@@ -11,6 +11,7 @@ mod aggregated;
 mod api;
 mod apps;
 mod bootstrapped;
+mod contexts;
 mod control_plane;
 mod examples;
 mod fleet;

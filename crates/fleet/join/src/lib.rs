@@ -10,19 +10,15 @@ mod changes;
 mod checks;
 mod grant;
 pub mod inventory;
+mod objects;
 mod ready;
 mod role;
 mod token;
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_api::{
-    condition::READ_ONLY,
-    fleet::{SyncMode, TOKEN_ACCESS},
-    kind::CLUSTER,
-};
+use kogge_api::kind::CLUSTER;
 use kogge_client::{
     Apply, Client, Credentials,
     command_error::{CommandError, Context as _, Result, refuse, require},
@@ -30,22 +26,20 @@ use kogge_client::{
     kubeconfig_files::{Access, Loaded},
 };
 use kogge_model::{Resource, chain, command, object::text, well_known::SYSTEM_NAMESPACE};
-use kogge_protocol::{
-    account::removal,
-    endpoint::{ENDPOINT, Record as EndpointRecord},
-    set_location,
-};
+use kogge_protocol::account::removal;
 use serde_json::{Value, json};
 
 pub use self::{
     account::{Account, delete_empty_namespace},
     checks::{OLDEST_MINOR, check, check_version, cluster_id, has_every_right},
     grant::{Grant, has_admin_token, owns_admin_account},
+    objects::{namespace_object, secret_name, secret_object},
     role::Role,
 };
 use self::{
     changes::Changes,
     checks::{refuse_duplicate, refuse_foreign},
+    objects::cluster_object,
     ready::Readiness,
 };
 
@@ -278,50 +272,4 @@ async fn release(cluster: &Client, changes: &mut Changes) -> Result<()> {
         Err(error) if !error.is_not_found() => Err(error).context(failed),
         _ => Ok(()),
     }
-}
-
-/// Returns the namespace of kogge's own objects.
-pub fn namespace_object() -> Value {
-    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}})
-}
-
-/// Returns the Secret on the hub with a cluster's credentials.
-pub fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
-    let Credentials { server, ca, token, tls_server_name, proxy_url, .. } = credentials;
-    let fields = [
-        ("token", Some(token.as_bytes())),
-        ("caBundle", ca.as_deref()),
-        ("tlsServerName", tls_server_name.as_deref().map(str::as_bytes)),
-        ("proxyURL", proxy_url.as_deref().map(str::as_bytes)),
-        (TOKEN_ACCESS, credentials.is_read_only.then_some(READ_ONLY.as_bytes())),
-    ];
-    let data: BTreeMap<&str, String> =
-        fields.into_iter().filter_map(|(key, it)| Some((key, STANDARD.encode(it?)))).collect();
-    let insecure = credentials.insecure_skip_tls_verification;
-    let record = EndpointRecord::new(server, insecure, token.as_bytes());
-    json!({"apiVersion": "v1", "kind": "Secret", "data": data,
-        "metadata": {"name": secret_name(cluster), "namespace": SYSTEM_NAMESPACE,
-            "annotations": {ENDPOINT: record.text()}}})
-}
-
-fn cluster_object(name: &str, facts: Facts<'_>, address: &Credentials, uid: &str) -> Value {
-    let labels: BTreeMap<&String, &String> = facts.labels.iter().map(|(k, v)| (k, v)).collect();
-    let mut cluster = json!({
-        "apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
-        "metadata": {"name": name, "labels": labels},
-        "spec": {
-            "id": uid, "syncMode": SyncMode::Push, "apiEndpoint": address.server,
-            "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret_name(name)},
-        },
-    });
-    if address.insecure_skip_tls_verification {
-        cluster["spec"]["insecureSkipTLSVerification"] = true.into();
-    }
-    set_location(&mut cluster, facts.location);
-    cluster
-}
-
-/// Returns the name of the Secret on the hub that contains a cluster's token.
-pub fn secret_name(cluster: &str) -> String {
-    format!("cluster-{cluster}")
 }

@@ -144,7 +144,7 @@ impl Foreign {
         self.progress().into_iter().chain(warnings).collect()
     }
 
-    /// The runs of each application. Those of one name on several clusters are one application.
+    /// The runs of each application. Runs with the same name on several clusters are one application.
     pub fn applications(&self) -> BTreeMap<&ObjectKey, Vec<&Run>> {
         let mut all = BTreeMap::<_, Vec<_>>::new();
         for run in &self.judged.runs {

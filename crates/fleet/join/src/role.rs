@@ -3,6 +3,7 @@
 //! The role names each resource, because a wildcard would include Secrets, `nodes/proxy` and
 //! `pods/exec`. Discovery and reviews of its own rights need no rule, since every account has them.
 
+use kogge_model::well_known::{CERTIFICATES_GROUP, DEFINITION_GROUP, RBAC_GROUP};
 use serde_json::{Value, json};
 
 /// The resources that kogge may get, list and watch, by their group.
@@ -18,13 +19,13 @@ const RESOURCES: [(&str, &str); 29] = [
          validatingadmissionpolicies validatingadmissionpolicybindings \
          validatingwebhookconfigurations",
     ),
-    ("apiextensions.k8s.io", "customresourcedefinitions"),
+    (DEFINITION_GROUP, "customresourcedefinitions"),
     ("apiregistration.k8s.io", "apiservices"),
     ("apps", "controllerrevisions daemonsets deployments replicasets statefulsets"),
     ("argoproj.io", "applications"),
     ("autoscaling", "horizontalpodautoscalers"),
     ("batch", "cronjobs jobs"),
-    ("certificates.k8s.io", "clustertrustbundles podcertificaterequests"),
+    (CERTIFICATES_GROUP, "clustertrustbundles podcertificaterequests"),
     ("coordination.k8s.io", "leasecandidates"),
     ("discovery.k8s.io", "endpointslices"),
     ("events.k8s.io", "events"),
@@ -38,7 +39,7 @@ const RESOURCES: [(&str, &str); 29] = [
     ("multicluster.x-k8s.io", "serviceexports serviceimports"),
     ("networking.k8s.io", "ingressclasses ingresses ipaddresses networkpolicies servicecidrs"),
     ("policy", "poddisruptionbudgets"),
-    ("rbac.authorization.k8s.io", "clusterrolebindings clusterroles rolebindings roles"),
+    (RBAC_GROUP, "clusterrolebindings clusterroles rolebindings roles"),
     (
         "resource.k8s.io",
         "deviceclasses devicetaintrules resourceclaims resourceclaimtemplates resourceslices",

@@ -193,9 +193,9 @@ impl Acceptance {
             return Vec::new();
         };
         let mut all = reader.copy.hub.cache.read_all::<ClusterAutoscaler>(AUTOSCALER);
-        all.retain(|it| {
-            it.spec.mode != Some(nodes::Mode::Report)
-                && Coverage::of(&it.spec).is_ok_and(|it| it.has(cluster))
+        all.retain(|ClusterAutoscaler { spec, .. }| {
+            spec.mode != Some(nodes::Mode::Report)
+                && Coverage::of(spec).is_ok_and(|it| it.has(cluster))
         });
         let why = format!("it will add and remove nodes of {}, which the plan omits", self.cluster);
         all.iter().map(|it| Remark::new(&AUTOSCALER.key("", &it.metadata.name), &why)).collect()

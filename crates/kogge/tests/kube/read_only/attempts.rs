@@ -57,7 +57,8 @@ fn read(hub: &Api, Member { name, api, .. }: &Member) {
 
 fn write(hub: &Api, Member { name, api, .. }: &Member) {
     let pod = api.get("pods -n shop -l app=web -o jsonpath={.items[0].metadata.name}");
-    let node = api.get("nodes -o jsonpath={.items[0].metadata.name}");
+    // kubectl drains an empty node with success, although its cordon fails.
+    let node = api.get(format!("pod {pod} -n shop -o jsonpath={{.spec.nodeName}}"));
     let direct = format!("--server {}/clusters/{name}", hub.url());
     for line in [
         format!("exec -n shop {pod}.{name} -- true"),

@@ -33,7 +33,7 @@ pub struct Local {
     /// The address of the console, with the one-time key.
     pub url: String,
     _task: JoinSet<()>,
-    _trial: Option<Trial>,
+    trial: Option<Trial>,
 }
 
 impl Local {
@@ -59,10 +59,16 @@ impl Local {
         Ok(Self::serve(console, listener, format!("http://{address}/?key={key}"), Some(trial)))
     }
 
+    pub async fn stop(self) {
+        if let Some(trial) = self.trial {
+            trial.stop().await;
+        }
+    }
+
     fn serve(console: Console, listener: TcpListener, url: String, trial: Option<Trial>) -> Self {
         let mut task = JoinSet::new();
         task.spawn(console.serve_on(listener));
-        Self { url, _task: task, _trial: trial }
+        Self { url, _task: task, trial }
     }
 }
 

@@ -92,8 +92,8 @@ fn plain(
 ) -> anyhow::Result<Opened> {
     let loaded = target.load()?;
     let file = target.kubeconfig.as_ref().map(|it| it.display().to_string());
-    let needs_labels = names == Names::Short;
-    let selection = Selection { kubeconfig: &loaded.config, file, patterns, client, needs_labels };
+    let is_trial = names == Names::Short;
+    let selection = Selection { kubeconfig: &loaded.config, file, patterns, client, is_trial };
     let contexts =
         selection.contexts().with_context(|| format!("could not use kubeconfig {loaded}"))?;
     let namespace = if let [only] = contexts.all() { only.namespace.clone() } else { None };

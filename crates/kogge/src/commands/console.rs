@@ -68,6 +68,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         () = stop.requested() => {}
         Some(()) = async { hangup.as_mut()?.recv().await } => {}
     }
+    console.stop().await;
     Ok(())
 }
 

@@ -12,7 +12,10 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use anyhow::{Context as _, ensure};
 use futures::FutureExt as _;
 use http::Request;
-use kogge_api::kind::CLUSTER;
+use kogge_api::{
+    fleet::{ClusterAccess, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_apiserver::User;
 use kogge_client::{Client, forward::ResponseBody};
 use kogge_hub::{Hub, Options};
@@ -37,7 +40,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 /// It ends when it is dropped. The fields are dropped in their order.
 pub struct Trial {
-    _reporters: JoinSet<()>,
+    reporters: JoinSet<()>,
     hub: Hub,
     /// A hub needs a directory. It gets only the names of removed Clusters.
     _directory: TempDir,
@@ -57,7 +60,7 @@ impl Trial {
         for context in contexts.all().iter().filter(|it| !contexts.is_left_out(it)) {
             let cluster = json!({"apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
                 "metadata": {"name": context.name, "annotations": {KNOWN_AS: context.known_as()}},
-                "spec": {"syncMode": "Pull", "access": "ReadOnly"}});
+                "spec": {"syncMode": SyncMode::Pull, "access": ClusterAccess::ReadOnly}});
             admin.create(&CLUSTER.resource(), &cluster).await?;
             let reporter = reporter::Reporter {
                 contexts: contexts.clone(),
@@ -71,7 +74,12 @@ impl Trial {
         // The channel closes when each context has answered or failed.
         let _ = timeout(PATIENCE, started.recv()).await;
         ensure!(contexts.clusters().next().is_some(), kogge_survey::Error::OnlyHubs);
-        Ok(Self { _reporters: reporters, hub, _directory: directory })
+        Ok(Self { reporters, hub, _directory: directory })
+    }
+
+    /// Also ends the credential plugins that still run, which a dropped trial may leave behind.
+    pub async fn stop(mut self) {
+        self.reporters.shutdown().await;
     }
 
     /// Returns a client that may only read, so the console offers no action.

@@ -8,6 +8,7 @@ pub mod cost;
 pub mod list;
 mod page;
 mod reader;
+mod request;
 mod snapshot;
 mod source;
 #[cfg(test)]
@@ -18,7 +19,8 @@ mod view;
 use jiff::Timestamp;
 use kogge_checks::{Exceptions, Group, Report, Rule, versions::Tables};
 
-pub use snapshot::{Error, Request, read};
+pub use request::{Error, Request};
+pub use snapshot::read;
 pub use source::FleetSource;
 
 /// Checks the whole fleet with the rules of one group, or of all.
@@ -36,8 +38,6 @@ pub async fn check(
             versions::read(source, &snapshot, Tables::default(), None, request.timeout).await;
         snapshot.set_input(input);
     }
-    // The console of a trial also holds the pods of all contexts, on its user's own machine.
-    snapshot.saves_memory = source.contexts().is_some();
     let report = move || kogge_checks::report(&snapshot, &rules, &Exceptions::default());
     Ok(tokio::task::spawn_blocking(report).await.expect("rules do not panic"))
 }

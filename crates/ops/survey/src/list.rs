@@ -193,7 +193,7 @@ impl Listing<'_> {
         let limit = match self.source {
             _ if is_large => 100,
             // A cluster's own pods have their managed fields, which the fleet view leaves out.
-            Source::Direct => 250,
+            Source::Direct => 200,
             _ => 500,
         };
         let mut path = format!("{prefix}{}?limit={limit}", resource.path(&namespace, None));

@@ -1,85 +1,19 @@
 //! Reads a snapshot: first the fleet's clusters, then their objects and those of the hub.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_api::{Kind, kind};
-use kogge_checks::{Cluster, Route, Rule, Snapshot, Target, Unread, kinds};
+use kogge_api::kind;
+use kogge_checks::{Cluster, Route, Snapshot, Target, Unread};
 use kogge_client::Client;
 use kogge_model::{glob::matches, text};
 
 use crate::contexts::{Contexts, Reached};
 use crate::list::{Failure, Source};
-use crate::{FleetSource, reader::Reader};
+use crate::{Error, FleetSource, Request, reader::Reader};
 
 /// The clusters that are read at the same time.
 const PARALLEL_CLUSTERS: usize = 8;
-
-/// The contents of a snapshot.
-#[derive(Debug, Clone)]
-pub struct Request {
-    /// The kinds to read from each cluster.
-    pub kinds: BTreeSet<Kind>,
-    pub hub_kinds: BTreeSet<Kind>,
-    /// Names of clusters, in which `*` stands for any text. Without names, all are read.
-    pub clusters: Vec<String>,
-    pub namespace: Option<String>,
-    /// Whether a fix may suggest `-n`.
-    pub offers_namespace: bool,
-    /// The time limit for each response.
-    pub timeout: Duration,
-}
-
-/// The reason why nothing could be read. Faults of one cluster or kind are part of the snapshot.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("could not list the clusters")]
-    Clusters(#[source] Failure),
-    #[error("you may not list the clusters; select a namespace of yours with -n")]
-    Denied,
-    #[error("you may list neither the clusters nor the pods of namespace {0}")]
-    NamespaceDenied(String),
-    #[error("no cluster matches {pattern:?}{hint}; {known}")]
-    NoSuchCluster { pattern: String, hint: String, known: String },
-    #[error("only hubs match --contexts; to read a hub's fleet, select it with --context")]
-    OnlyHubs,
-}
-
-impl Default for Request {
-    fn default() -> Self {
-        Self {
-            kinds: BTreeSet::new(),
-            hub_kinds: BTreeSet::new(),
-            clusters: Vec::new(),
-            namespace: None,
-            offers_namespace: false,
-            timeout: Duration::from_secs(30),
-        }
-    }
-}
-
-impl Request {
-    /// Returns a request for the kinds of the rules, and for those that a report needs to find the
-    /// workload and the commit of a finding.
-    pub fn for_rules(rules: &[&Rule]) -> Self {
-        let of = |target| -> BTreeSet<Kind> {
-            let rules = rules.iter().filter(|it| it.targets.contains(&target));
-            rules.flat_map(|it| it.needs.iter().chain(it.uses)).copied().collect()
-        };
-        let mut kinds = of(Target::Cluster);
-        let mut hub_kinds = of(Target::Hub);
-        hub_kinds.extend([kind::HELM_RELEASE, kind::KUSTOMIZATION]);
-        // Only the hub's Backups show whether a PVC has a copy.
-        hub_kinds.extend(kinds.contains(&kinds::VOLUME_CLAIM).then_some(kind::BACKUP));
-        if [kinds::POD, kinds::REPLICA_SET, kinds::JOB].iter().any(|it| kinds.contains(it)) {
-            kinds.extend(kinds::WORKLOADS.into_iter().chain([kinds::REPLICA_SET]));
-            hub_kinds.extend(kinds::WORKLOADS);
-        }
-        Self { kinds, hub_kinds, offers_namespace: true, ..Self::default() }
-    }
-}
+const PARALLEL_IN_TRIAL: usize = 3;
 
 /// Reads a snapshot with the rights of the source's user.
 pub async fn read(
@@ -110,10 +44,12 @@ async fn read_contexts(
         cluster.route = Route::Direct(context.own.clone());
         reads.push(pass.count(&context.name, read_context(cluster, reached, request)));
     }
-    let mut clusters: Vec<Cluster> =
-        stream::iter(reads).buffer_unordered(PARALLEL_CLUSTERS).collect().await;
+    let saves_memory = contexts.is_trial;
+    let parallel = if saves_memory { PARALLEL_IN_TRIAL } else { PARALLEL_CLUSTERS };
+    let mut clusters: Vec<Cluster> = stream::iter(reads).buffer_unordered(parallel).collect().await;
     clusters.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(Snapshot { now, clusters, namespace: request.namespace.clone(), ..Snapshot::default() })
+    let namespace = request.namespace.clone();
+    Ok(Snapshot { now, clusters, namespace, saves_memory, ..Snapshot::default() })
 }
 
 async fn read_context(

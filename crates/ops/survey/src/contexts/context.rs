@@ -27,7 +27,7 @@ const REFUSAL_LIFE: Duration = Duration::from_mins(1);
 /// The most characters of a server's message.
 const LONGEST_CAUSE: usize = 300;
 
-/// The credential plugins that run at once. Those of clouds are large programs.
+/// The credential plugins that run at once. The plugins of clouds are large programs.
 static PLUGINS: Semaphore = Semaphore::const_new(16);
 
 /// Creates a client, or returns the cause of its failure.

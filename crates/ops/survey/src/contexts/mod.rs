@@ -23,11 +23,13 @@ pub use self::{
     select::{NoSuchContext, Selection},
 };
 
-/// Cheap to clone. Of two contexts for one cluster, the earlier one is read.
+/// Cheap to clone. A cluster with two contexts is read through the earlier one.
 #[derive(Clone)]
 pub struct Contexts {
     all: Arc<[Arc<Context>]>,
     progress: Progress,
+    /// See [`Selection::is_trial`].
+    pub(crate) is_trial: bool,
 }
 
 /// The reason why a context may be no cluster of its own.
@@ -40,7 +42,11 @@ enum Doubt<'a> {
 
 impl Contexts {
     fn new(all: Vec<Context>) -> Self {
-        Self { all: all.into_iter().map(Arc::new).collect(), progress: Progress::default() }
+        Self {
+            all: all.into_iter().map(Arc::new).collect(),
+            progress: Progress::default(),
+            is_trial: false,
+        }
     }
 
     pub fn all(&self) -> &[Arc<Context>] {
@@ -95,7 +101,7 @@ impl Contexts {
 
     /// Signs in to all contexts at once. Returns the outcome for each of the [`Self::clusters`].
     pub async fn reach(&self, timeout: Duration) -> BTreeMap<String, Result<Reached, Unread>> {
-        let pass = self.progress.begin("Connecting", self.all.len());
+        let pass = self.progress.begin("Signing in", self.all.len());
         let each = self.all.iter().map(|it| pass.count(&it.name, it.reach(timeout)));
         let reached = join_all(each.collect::<Vec<_>>()).await;
         let kept = self.all.iter().zip(reached).filter(|(it, _)| !self.is_left_out(it));

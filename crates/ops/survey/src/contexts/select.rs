@@ -31,8 +31,8 @@ pub struct Selection<'a> {
     pub patterns: &'a [String],
     /// The client of the only context, if it has signed in already.
     pub client: Option<Client>,
-    /// Whether the names in reports must be valid names of Clusters.
-    pub needs_labels: bool,
+    /// A trial needs valid names of Clusters, and shares its memory with the pods of all contexts.
+    pub is_trial: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -50,12 +50,12 @@ impl Selection<'_> {
         selected.sort_by_key(|it| *it != text(self.kubeconfig, "/current-context"));
         let mut plugins = BTreeMap::new();
         let mut all: Vec<_> = selected.iter().map(|it| self.context(it, &mut plugins)).collect();
-        if self.needs_labels {
+        if self.is_trial {
             for (context, label) in all.iter_mut().zip(names::labels(&selected)) {
                 context.name = label;
             }
         }
-        Ok(Contexts::new(all))
+        Ok(Contexts { is_trial: self.is_trial, ..Contexts::new(all) })
     }
 
     fn names(&self) -> Result<BTreeSet<&str>, NoSuchContext> {

@@ -1,19 +1,20 @@
 use std::{
     convert::Infallible,
     future::{pending, ready},
-    sync::{
-        Mutex,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
+    pin::pin,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
-use futures::FutureExt as _;
+use futures::{FutureExt as _, TryFutureExt as _};
 use jiff::Timestamp;
 use kogge_checks::{OwnContext, Report, output, upgrade, versions::Tables};
 use kogge_client::{Client, forward::ResponseBody as Body};
 use kogge_model::Resource;
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::{advance, timeout},
+};
 
 use super::{
     context::{Connect, Login, SignedIn},
@@ -134,35 +135,43 @@ async fn hanging_plugin_is_slow_then_fails_and_does_not_run_again_at_once() {
     });
     let stuck = with_login("us", Some(SignedIn::default()), hangs);
     let contexts = Contexts::new(vec![context("eu", cluster("1")), stuck]);
-    let later = async {
-        sleep(Duration::from_secs(7)).await;
-        contexts.progress().line()
-    };
-    let (reached, line) = tokio::join!(contexts.reach(LIMIT), later);
-    assert_eq!(line.unwrap(), "Connecting: 1 of 2 contexts done; slow: us (7 s)");
+    let mut reaching = pin!(contexts.reach(LIMIT));
+    assert!(timeout(Duration::from_secs(7), &mut reaching).await.is_err());
+    let line = contexts.progress().line();
+    let reached = reaching.await;
+    assert_eq!(line.unwrap(), "Signing in: 1 of 2 contexts done; slow: us (7 s)");
     assert!(reached["eu"].is_ok());
     let reason = &reached["us"].as_ref().err().unwrap().reason;
     assert_eq!(reason, "The sign-in failed: its credential plugin did not end within 30s.");
-    sleep(LIMIT).await;
+    advance(LIMIT).await;
     contexts.reach(LIMIT).await;
     assert_eq!(RUNS.load(Relaxed), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn shared_plugin_runs_alone_once_and_then_for_all_at_once() {
-    let started = tokio::time::Instant::now();
-    let starts = Arc::new(Mutex::new(Vec::new()));
+    static RUNS: AtomicUsize = AtomicUsize::new(0);
+    static ANSWERS: Semaphore = Semaphore::const_new(0);
     let signed_in = SignedIn::default();
     let asking = |name: &'static str| {
-        let starts = starts.clone();
         let connect = Box::new(move || {
-            starts.lock().unwrap().push(started.elapsed().as_secs());
-            sleep(Duration::from_secs(9)).map(move |()| Ok(cluster(name))).boxed()
+            RUNS.fetch_add(1, Relaxed);
+            ANSWERS
+                .acquire()
+                .map_ok(SemaphorePermit::forget)
+                .map(move |_| Ok(cluster(name)))
+                .boxed()
         });
         with_login(name, Some(signed_in.clone()), connect)
     };
-    Contexts::new(["a", "b", "c"].map(asking).into()).reach(LIMIT).await;
-    assert_eq!(*starts.lock().unwrap(), [0, 9, 9]);
+    let contexts = Contexts::new(["a", "b", "c"].map(asking).into());
+    let mut reaching = pin!(contexts.reach(LIMIT));
+    for runs in [1, 3] {
+        assert!(timeout(Duration::from_secs(9), &mut reaching).await.is_err());
+        assert_eq!(RUNS.load(Relaxed), runs);
+        ANSWERS.add_permits(runs);
+    }
+    assert!(reaching.await.values().all(Result::is_ok));
 }
 
 #[tokio::test]
@@ -194,7 +203,7 @@ fn select(patterns: &[&str]) -> Result<Vec<String>, String> {
         file: None,
         patterns: &patterns.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>(),
         client: None,
-        needs_labels: false,
+        is_trial: false,
     };
     let contexts = selection.contexts().map_err(|it| it.to_string())?;
     Ok(contexts.all().iter().map(|it| it.name.clone()).collect())

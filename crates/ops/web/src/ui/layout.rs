@@ -84,7 +84,7 @@ fn menu(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
                 }
             }
             div.user {
-                @if visit.trial().is_some() { span { "Your kubeconfig, read-only" } } @else {
+                @if visit.trial().is_some() { span { "Your kubeconfig" } } @else {
                     span title=(visit.viewer.name) {
                         (visit.viewer.name.trim_start_matches("system:serviceaccount:"))
                     }

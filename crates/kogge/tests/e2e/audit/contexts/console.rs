@@ -55,6 +55,7 @@ fn trial_names_each_failing_context_with_its_cause_and_leaves_nothing_behind() {
     assert!(pages.console.wait_exit(SOON).unwrap().unwrap().success());
     let left: Vec<_> = fs::read_dir(&dir).unwrap().map(|it| it.unwrap().file_name()).collect();
     assert_eq!(left, ["console.log"]);
+    wait_until(SOON, "the plugin has ended", || (!laptop.plugin_hangs()).then_some(()));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use kogge_testkit::{
     Fleet, Printed, kogge, kubectl,
     manifests::{NAMESPACE, deployment},
     ports,
+    process::is_alive,
     programs::kogge_path,
 };
 use serde_json::{Value, json};
@@ -26,6 +27,8 @@ const NARROW: &str = "---
 {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: read, namespace: shop},
  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: read}, subjects: [{kind: User, name: lena}]}
 ";
+
+const PLUGIN_PID: &str = "plugin.pid";
 
 pub struct Laptop {
     pub fleet: Fleet,
@@ -49,6 +52,7 @@ impl Laptop {
             let version = "client.authentication.k8s.io/v1beta1";
             json!({"exec": {"apiVersion": version, "command": command, "args": args}})
         };
+        let hang = format!("echo $$ >{}; exec sleep 600", fleet.dir().join(PLUGIN_PID).display());
         let closed = json!({"server": format!("https://127.0.0.1:{}", ports::free().unwrap())});
         let (third, mut lena) = narrow;
         lena["as"] = "lena".into();
@@ -60,7 +64,7 @@ impl Laptop {
             ("fleet", entries(&fleet.hub.kubeconfig)),
             ("down", (closed, admin.clone())),
             ("expired", (cluster.clone(), plugin("false", &[]))),
-            ("hanging", (cluster.clone(), plugin("sleep", &["600"]))),
+            ("hanging", (cluster.clone(), plugin("sh", &["-c", &hang]))),
         ]);
         let home = fleet.dir().join("home");
         let of_up = home.join(".local/share/kogge");
@@ -73,6 +77,12 @@ impl Laptop {
 
     pub fn kubeconfig(&self) -> PathBuf {
         self.home.join(".kube/config")
+    }
+
+    /// Whether the last run of the plugin of the context `hanging` goes on.
+    pub fn plugin_hangs(&self) -> bool {
+        let pid = fs::read_to_string(self.fleet.dir().join(PLUGIN_PID)).unwrap();
+        is_alive(pid.trim().parse().unwrap())
     }
 
     /// Spaces separate the arguments.

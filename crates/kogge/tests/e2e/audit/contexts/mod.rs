@@ -47,7 +47,8 @@ fn cluster_has_the_same_findings_and_cost_with_and_without_its_hub() {
     let report = wait_until(SOON, "both reports have the same findings", || {
         let report = direct();
         let through_hub = json(&hub.kogge("check -o json --cluster member1"));
-        let (own, others) = (findings(&report, ARN), findings(&through_hub, "member1"));
+        let own = findings(&report, ARN);
+        let others = findings(&through_hub, "member1");
         eprintln!("differences: {:#?}", &own ^ &others);
         (own == others).then_some(report)
     });

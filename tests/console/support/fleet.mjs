@@ -62,6 +62,9 @@ const LINK = /^console {2}(\S+)\n/m;
 export const consoleOf = (kubeconfig) =>
   start(["console", "--port=0", "--kubeconfig", kubeconfig], LINK);
 
+export const trialOf = (kubeconfig) =>
+  start(["console", "--port=0", "--contexts=*"], LINK, { KUBECONFIG: kubeconfig });
+
 export class Fleet {
   /** `url` is the console's link with its one-time key. */
   static async up(...flags) {
@@ -91,6 +94,21 @@ export class Fleet {
 
   console() {
     return consoleOf(this.kubeconfig);
+  }
+
+  /** Writes a kubeconfig with a plain context for each of the first clusters. Returns its path. */
+  async plainContexts(...names) {
+    const config = { apiVersion: "v1", kind: "Config", clusters: [], users: [], contexts: [] };
+    for (const [index, name] of names.entries()) {
+      const file = join(this.dir, "members", `member${index + 1}`, "kubeconfig");
+      const own = JSON.parse(await this.kubectl(`config view --raw -ojson --kubeconfig ${file}`));
+      config.clusters.push({ ...own.clusters[0], name });
+      config.users.push({ ...own.users[0], name });
+      config.contexts.push({ name, context: { cluster: name, user: name } });
+    }
+    const path = join(newDirectory(), "kubeconfig");
+    fs.writeFileSync(path, JSON.stringify(config));
+    return path;
   }
 
   /** `words` are separated by spaces. */

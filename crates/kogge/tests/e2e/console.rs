@@ -48,3 +48,8 @@ fn bad_day_has_one_ranked_banner_for_each_cause() {
 fn demo_has_problems_to_find_and_buttons_for_a_working_day() {
     kogge_testkit::browser::run("daily.mjs", None);
 }
+
+#[test]
+fn trial_on_plain_contexts_is_readable_and_shows_an_outage() {
+    kogge_testkit::browser::run("trial.mjs", None);
+}

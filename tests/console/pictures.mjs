@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { launch, open, shows, workload } from "./support/browser.mjs";
-import { Fleet, newDirectory, run, until } from "./support/fleet.mjs";
+import { Fleet, deployment, newDirectory, run, trialOf, until } from "./support/fleet.mjs";
 
 const DOCS = fileURLToPath(new URL("../../docs", import.meta.url));
 const PAYMENTS = "/ui/applications/Kustomization.kustomize.toolkit.fluxcd.io/kogge-system/payments";
@@ -56,7 +56,29 @@ async function waitingRelease(page) {
   await save(page, "pictures/console-workloads", "invoices", { withMenu: true });
 }
 
+/** Three clusters that another tool has deployed to, one of them with a newer release. */
+async function trial(browser) {
+  const NAMES = ["cart", "checkout", "search", "storefront"];
+  const fleet = await Fleet.up();
+  const kubeconfig = await fleet.plainContexts("prod-eu", "prod-us", "prod-canary");
+  for (const context of ["prod-eu", "prod-us", "prod-canary"]) {
+    const items = [{ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } }];
+    items.push(...NAMES.map((name, index) => deployment("shop", name, 2 + (index % 2))));
+    let list = JSON.stringify({ apiVersion: "v1", kind: "List", items });
+    if (context === "prod-canary") list = list.replace("checkout:1.0", "checkout:1.1");
+    const target = `--kubeconfig ${kubeconfig} --context ${context}`;
+    await fleet.kubectl(`apply --validate=false -f - ${target}`, list);
+  }
+  const served = await trialOf(kubeconfig);
+  const page = await open(browser, served.url, { viewport });
+  await page.goto("/ui/workloads?namespace=shop");
+  for (const name of NAMES) await shows(page, "tr", new RegExp(`^${name}.*3 of 3 healthy`));
+  await save(page, "pictures/console-trial", "storefront", { withMenu: true });
+  await Promise.all([served.stop(), fleet.stop()]);
+}
+
 const browser = await launch();
+await trial(browser);
 const shop = await Fleet.up("--demo=shop");
 await healthyShop(shop, await open(browser, shop.url, { viewport }));
 await shop.stop();

@@ -85,18 +85,23 @@ impl Reporter {
         if self.contexts.is_left_out(&self.context) {
             return;
         }
-        let lean = lean::client(client);
+        let lean = lean::client(client.clone());
         let _tunnel = loop {
             match self.hub.open_tunnel(&self.context.name, lean.clone()) {
                 Some(tunnel) => break tunnel,
                 None => sleep(SOON).await,
             }
         };
-        tokio::join!(self.probe(state, starting), usage.follow(&lean));
+        tokio::join!(self.probe(state, [&client, &lean], starting), usage.follow(&lean));
     }
 
     /// Never returns.
-    async fn probe(&self, state: &State, mut starting: Option<mpsc::Sender<()>>) {
+    async fn probe(
+        &self,
+        state: &State,
+        clients: [&Client; 2],
+        mut starting: Option<mpsc::Sender<()>>,
+    ) {
         let mut discover_at = Instant::now();
         loop {
             let outcome = match self.context.reach(PROBE_TIMEOUT).await {
@@ -109,7 +114,11 @@ impl Reporter {
             };
             match outcome {
                 Ok(()) => state.send_modify(|it| it.ready = Some(Ok(()))),
-                Err(cause) => set_outage(state, cause),
+                Err(cause) => {
+                    // After a change of the network, watches would hang on dead connections.
+                    clients.into_iter().for_each(Client::reconnect);
+                    set_outage(state, cause);
+                }
             }
             if starting.is_some() {
                 // The first page should have this outcome.

@@ -1,5 +1,6 @@
 //! The names of labels, annotations and users. Velero ignores those of kogge.
 
+pub use kogge_api::velero::READ_ONLY_MODE;
 use sha2::{Digest, Sha256};
 
 /// The version of the layout of Velero's tarball.

@@ -13,7 +13,7 @@ use crate::{
     forward::{self, ResponseBody, Transports},
     kinds::Kinds,
     limits::{Allowance, Size},
-    read_only::Lock,
+    lock::Lock,
 };
 
 pub(crate) const JSON: &str = "application/json";

@@ -5,7 +5,8 @@
 //! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
 //! [`tunnel`] (a cluster that cannot be dialled). `connect` creates a client from a `kubeconfig`,
 //! with a `transport` that has `tls` and a `login`. [`kubeconfig_files`] finds and merges the
-//! files of a user. `limits` bounds each answer, and `read_only` keeps writes back.
+//! files of a user. `limits` bounds each answer, and `read_only` keeps writes back with a
+//! `lock`.
 
 mod address;
 mod client;
@@ -21,6 +22,7 @@ mod kinds;
 pub mod kubeconfig;
 pub mod kubeconfig_files;
 mod limits;
+mod lock;
 mod login;
 mod multiplex;
 mod node_rights;
@@ -49,8 +51,8 @@ pub use error::{ConnectError, Error, Fault};
 pub use http2::connect_http2;
 pub use kinds::Discovery;
 pub use limits::{Allowance, Size};
+pub use lock::NamedWrite;
 pub use proxy::Proxy;
-pub use read_only::NamedWrite;
 pub use rights::Access;
 pub use tls::tls_config;
 pub use verbs::{Apply, DeleteOptions};

@@ -1,11 +1,14 @@
 //! The parameters of an agent.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use kogge_client::Client;
 
 use crate::link::HubLink;
+
+/// Wait before the agent reopens the stream of desired state.
+pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub struct Config {

@@ -8,11 +8,10 @@ use tokio::{sync::watch, time::sleep};
 
 use crate::{
     capacity::Capacity,
-    config::Config,
+    config::{Config, RECONNECT_DELAY},
     link::{Desired, HubLink},
     meter::Meter,
     other_autoscalers,
-    run::RECONNECT_DELAY,
     scale::{Autoscalers, NodeScaler},
     times::Times,
     view::View,

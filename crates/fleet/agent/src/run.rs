@@ -17,7 +17,7 @@ use tokio::{
 use crate::{
     autoscaled::{self, Autoscaled},
     capacity::Capacity,
-    config::Config,
+    config::{Config, RECONNECT_DELAY},
     effects::{self, ApplyResult, EffectResult, FailureKind},
     inventory::Inventory,
     link::{Desired, HubLink},
@@ -44,9 +44,6 @@ const OWNER_CHECK: Duration = Duration::from_secs(30);
 
 /// The waits between requests to a cluster that does not answer.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(5));
-
-/// Wait before the agent reopens the stream of desired state.
-pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 /// Runs until `stop` changes or its sender is dropped. Leaves the cluster as it is.
 pub async fn run(config: Config, stop: watch::Receiver<()>) {

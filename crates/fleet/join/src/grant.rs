@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use kogge_api::{
-    condition::READ_ONLY,
-    fleet::{Cluster, ClusterAccess, TOKEN_ACCESS},
+    fleet::{Cluster, ClusterAccess, TOKEN_ACCESS, TOKEN_READ_ONLY},
     read,
 };
 use kogge_client::{
@@ -66,7 +65,7 @@ pub async fn has_admin_token(hub: &Client, name: &str) -> Result<bool> {
         found => {
             let secret = found.context("could not read the cluster's Secret on the hub")?;
             Ok(object::secret_data(&secret, TOKEN_ACCESS)
-                .is_none_or(|it| it != READ_ONLY.as_bytes()))
+                .is_none_or(|it| it != TOKEN_READ_ONLY.as_bytes()))
         }
     }
 }

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{
-    condition::READ_ONLY,
-    fleet::{SyncMode, TOKEN_ACCESS},
+    fleet::{SyncMode, TOKEN_ACCESS, TOKEN_READ_ONLY},
     kind::CLUSTER,
 };
 use kogge_client::Credentials;
@@ -31,7 +30,7 @@ pub fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
         ("caBundle", ca.as_deref()),
         ("tlsServerName", tls_server_name.as_deref().map(str::as_bytes)),
         ("proxyURL", proxy_url.as_deref().map(str::as_bytes)),
-        (TOKEN_ACCESS, credentials.is_read_only.then_some(READ_ONLY.as_bytes())),
+        (TOKEN_ACCESS, credentials.is_read_only.then_some(TOKEN_READ_ONLY.as_bytes())),
     ];
     let data: BTreeMap<&str, String> =
         fields.into_iter().filter_map(|(key, it)| Some((key, STANDARD.encode(it?)))).collect();

@@ -57,7 +57,7 @@ pub struct Policies {
 #[derive(Default)]
 struct Clusters {
     all: Arc<Vec<Cluster>>,
-    /// Those that the hub does not only show. `None` if that is all.
+    /// The clusters without the read-only ones. `None` if no cluster is read-only.
     managed: Option<Arc<Vec<Cluster>>>,
 }
 

@@ -13,8 +13,7 @@ use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_api::{
-    condition::READ_ONLY,
-    fleet::{ClusterAccess, TOKEN_ACCESS},
+    fleet::{ClusterAccess, TOKEN_ACCESS, TOKEN_READ_ONLY},
     kind::CLUSTER,
 };
 use kogge_apiserver::pki;
@@ -128,7 +127,7 @@ async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> 
         object["data"][TOKEN_FACTS] = STANDARD.encode(facts.to_string()).into();
     }
     if args.read_only {
-        object["data"][TOKEN_ACCESS] = STANDARD.encode(READ_ONLY).into();
+        object["data"][TOKEN_ACCESS] = STANDARD.encode(TOKEN_READ_ONLY).into();
     }
     hub.create(&Resource::secrets(), &object).await.context(failed)?;
     let token = format!("{id}.{secret}.{pin}");

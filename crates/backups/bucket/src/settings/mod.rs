@@ -16,7 +16,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_backup::names::{FILESYSTEM, RECIPIENTS};
+use kogge_backup::names::{FILESYSTEM, READ_ONLY_MODE, RECIPIENTS};
 use kogge_identity::{Environment, Variables};
 use kogge_sops::age::Recipients;
 use object_store::{path::Path as Prefix, signer::Url};
@@ -84,7 +84,7 @@ impl Settings {
                 format!("use aws for any S3 server, gcp, azure, or {FILESYSTEM}"),
             )),
         };
-        Ok(Self { is_read_only: text("/accessMode") == "ReadOnly", ..settings? })
+        Ok(Self { is_read_only: text("/accessMode") == READ_ONLY_MODE, ..settings? })
     }
 
     pub fn from_url(text: &str, variables: Variables<'_>) -> Result<Self> {

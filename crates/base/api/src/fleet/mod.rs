@@ -29,5 +29,7 @@ pub(crate) fn rows() -> Vec<Row> {
 
 /// The annotation of a cluster's Secret with the server for which its token is meant.
 pub const TOKEN_ENDPOINT: &str = "kogge.dev/endpoint";
-/// The entry of a cluster's Secret whose value `ReadOnly` says that its token may not write.
+/// The entry of a cluster's Secret, or of a join token, that limits what the token is for.
 pub const TOKEN_ACCESS: &str = "access";
+/// The value of [`TOKEN_ACCESS`] for a token that may not write.
+pub const TOKEN_READ_ONLY: &str = "ReadOnly";

@@ -16,7 +16,8 @@ pub fn read_only(cluster: &Cluster) -> Option<Message> {
         Some(it) => it == reason::CLUSTER_NOT_ACCEPTED,
         None => !cluster.spec.is_read_only(),
     };
-    Some(explain(cluster, has_rights)?.1)
+    let (_, message) = explain(cluster, has_rights)?;
+    Some(message)
 }
 
 /// The condition `ReadOnly`. `has_rights` is the cluster's side.

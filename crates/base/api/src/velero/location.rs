@@ -1,6 +1,6 @@
 //! `BackupStorageLocation`: a bucket or a directory for backups.
 
-use super::LOCATION;
+use super::{LOCATION, READ_ONLY_MODE};
 use crate::{
     condition::conditions,
     row::{Column, Row},
@@ -38,7 +38,7 @@ fn spec() -> Schema {
             ("config", map("Settings of the provider and of the encryption.", text("Value."))),
             ("credential", secret_key("Credentials, in the format of AWS's shared file.")),
             ("default", boolean("Use this location for Backups that name none.")),
-            ("accessMode", one_of("Whether the hub may write.", &["ReadOnly", "ReadWrite"])),
+            ("accessMode", one_of("Whether the hub may write.", &[READ_ONLY_MODE, "ReadWrite"])),
             ("backupSyncPeriod", text("Time between listings. The default is 1m, and 0 is never.")),
             ("validationFrequency", text("Time between checks. The default is 1m, and 0 is once.")),
         ],

@@ -28,6 +28,8 @@ pub const LOCATION: &str = "BackupStorageLocation";
 pub const RESTORE: &str = "Restore";
 pub const SCHEDULE: &str = "Schedule";
 
+/// The `accessMode` of a location to which nothing is written.
+pub const READ_ONLY_MODE: &str = "ReadOnly";
 /// With `true` on a location, each of its folders is the prefix of one cluster's Velero.
 pub const PREFIX_PER_CLUSTER: &str = "kogge.dev/prefix-per-cluster";
 /// The annotation of a Backup from such a location, with the name that it has in Velero.

@@ -8,7 +8,7 @@ use std::fmt;
 
 use kogge_api::{
     LocalReference, Message,
-    fleet::{Cluster, TOKEN_ACCESS},
+    fleet::{Cluster, TOKEN_ACCESS, TOKEN_READ_ONLY},
     reason,
 };
 use kogge_client::{
@@ -190,7 +190,8 @@ pub fn access(
 
 /// Whether the credentials in a cluster's Secret have no right to write.
 pub(super) fn is_marked_read_only(secret: &Value) -> bool {
-    secret_data(secret, TOKEN_ACCESS).is_some_and(|it| it.trim_ascii() == b"ReadOnly")
+    secret_data(secret, TOKEN_ACCESS)
+        .is_some_and(|it| it.trim_ascii() == TOKEN_READ_ONLY.as_bytes())
 }
 
 /// A Secret that has no record yet of the server that its credentials are for.

@@ -164,7 +164,7 @@ impl Dispatch {
         {
             self.send(Signal::Content(&self.hub.cache.templates_on(&change.key.name)));
         }
-        let may_write = |it: Option<&Cluster>| it.is_none_or(|it| it.trust.may_write());
+        let may_write = |cluster: Option<&Cluster>| cluster.is_none_or(|it| it.trust.may_write());
         if may_write(cluster.as_ref()) != may_write(self.cluster(&change.key).as_ref()) {
             self.hub.works.end_streams(&change.key.name);
         }

@@ -72,7 +72,7 @@ Fields of -o json and -o yaml. Later releases keep these and may add others:
   waitingPods[]      cluster, count, reason, message: the node autoscaler's answer
   wrong[]            conditions that report a problem
   events[]           time, type, reason, message; the newest first
-An object that kogge has not deployed has object to placed, clusters[], and:
+An object from another tool has the fields from object to placed, clusters[], and:
   applications[]     tool, kind, namespace, name, storedOn, runsOn, sources[], revisions[],
                      newestRevisions[], live (like a cluster), status (outcome, text, message, time)
   unread[]           the parts of clusters that could not be read

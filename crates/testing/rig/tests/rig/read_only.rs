@@ -31,7 +31,8 @@ fn nothing_arrives_until_the_cluster_gives_the_rights_and_an_admin_accepts() {
     let mut rig = Rig::up(1);
     rig.add_read_only("prod", true);
     let mut shop = Shop::on(rig, &[("app", config_map("default", "of-instance", 1))]);
-    let (hub, prod) = (shop.hub.clone(), shop.rig.cluster("prod"));
+    let hub = shop.hub.clone();
+    let prod = shop.rig.cluster("prod");
     shop.add("app", "");
     hub.apply(config_map("default", "of-template", 1));
     shop.cluster.shows("get configmap of-template", "of-template");
@@ -91,7 +92,8 @@ fn agent_with_the_flag_makes_its_cluster_read_only() {
 fn autoscaler_only_reports_there() {
     let mut rig = Rig::without_clusters();
     rig.add_read_only("prod", false);
-    let (hub, prod) = (rig.hub(), rig.cluster("prod"));
+    let hub = rig.hub();
+    let prod = rig.cluster("prod");
     prod.apply(namespace(NAMESPACE));
     prod.apply(capacity::deployment("web", 9));
     hub.apply(autoscaler("Scale"));
@@ -108,7 +110,8 @@ fn autoscaler_only_reports_there() {
 #[test]
 fn running_autoscaler_stops_when_the_hub_makes_its_cluster_read_only() {
     let rig = capacity::simulated(&["prod"]);
-    let (hub, prod) = (rig.hub(), rig.cluster("prod"));
+    let hub = rig.hub();
+    let prod = rig.cluster("prod");
     hub.apply(autoscaler("Scale"));
     hub.shows(AUTOSCALER, "active on 1 cluster");
     set_access(&rig, "prod", Some("ReadOnly")).unwrap();
@@ -149,7 +152,8 @@ fn loss_of_read_only_clusters_neither_holds_nor_hides_a_failover() {
 fn roles_on_the_hub_decide_who_reads_and_nobody_writes() {
     let Some(mut rig) = Rig::up_or_skip(1) else { return };
     rig.add_read_only("prod", false);
-    let (hub, prod) = (rig.hub(), rig.cluster("prod"));
+    let hub = rig.hub();
+    let prod = rig.cluster("prod");
     prod.apply(manifests::NAMESPACE.to_owned() + &manifests::deployment("web", 1));
     prod.shows("get deployment web -n shop", "1/1");
     hub.shows(ACCESS, "ClusterNotAccepted");

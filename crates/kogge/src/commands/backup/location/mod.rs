@@ -8,7 +8,11 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kogge_api::{Condition, condition::KEY_ON_CLUSTERS, velero::PREFIX_PER_CLUSTER};
+use kogge_api::{
+    Condition,
+    condition::KEY_ON_CLUSTERS,
+    velero::{PREFIX_PER_CLUSTER, READ_ONLY_MODE},
+};
 use kogge_backup::Location;
 use kogge_model::{command, object, terminal::printable, text::Table};
 use serde_json::{Value, json};
@@ -59,7 +63,7 @@ struct AddArgs {
     #[arg(long)]
     default: bool,
     /// ReadOnly allows restores, but no new backups and no deletions
-    #[arg(long, value_name = "MODE", value_parser = ["ReadWrite", "ReadOnly"])]
+    #[arg(long, value_name = "MODE", value_parser = ["ReadWrite", READ_ONLY_MODE])]
     access_mode: Option<String>,
     #[command(flatten)]
     settings: Settings,

@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{condition::KEY_ON_CLUSTERS, find_condition, velero::API_VERSION};
 use kogge_backup::{
     LocationStatus,
-    names::{FILESYSTEM, RECIPIENTS},
+    names::{FILESYSTEM, READ_ONLY_MODE, RECIPIENTS},
 };
 use kogge_bucket::{KEY_SECRET, Recipients, TEST_WRITE};
 use kogge_client::DeleteOptions;
@@ -212,7 +212,7 @@ async fn has_secret(hub: &Hub, secret: &Value) -> bool {
 /// Returns the directory if it is new.
 fn create_directory(hub: &Hub, spec: &Value) -> anyhow::Result<Option<PathBuf>> {
     let path = PathBuf::from(store::url_of(spec));
-    let is_needed = spec["provider"] == FILESYSTEM && spec["accessMode"] != "ReadOnly";
+    let is_needed = spec["provider"] == FILESYSTEM && spec["accessMode"] != READ_ONLY_MODE;
     if !hub.is_local || !is_needed || path.exists() {
         return Ok(None);
     }

@@ -10,7 +10,10 @@ mod password;
 use std::{io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
-use kogge_api::{fleet::Cluster, velero::PREFIX_PER_CLUSTER};
+use kogge_api::{
+    fleet::Cluster,
+    velero::{PREFIX_PER_CLUSTER, READ_ONLY_MODE},
+};
 use kogge_backup::data::keys::CREDENTIALS;
 use kogge_client::{Apply, Client};
 use kogge_model::{
@@ -109,7 +112,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     };
     let mut listed = location::Settings::from(args.store.clone()).objects(LOCATION, &args.url)?;
     listed.location["metadata"]["annotations"][PREFIX_PER_CLUSTER] = "true".into();
-    listed.location["spec"]["accessMode"] = "ReadOnly".into();
+    listed.location["spec"]["accessMode"] = READ_ONLY_MODE.into();
     let old = earlier_location(&hub, &storage).await?;
     let overrides = openshift::overrides(&add_on, &clusters);
     // The release comes last, so that no instance starts without its values.

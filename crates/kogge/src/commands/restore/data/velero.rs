@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use kogge_api::{
     flux::Instance,
     kind::HELM_RELEASE,
-    velero::{API_VERSION, GROUP, LOCATION},
+    velero::{API_VERSION, GROUP, LOCATION, READ_ONLY_MODE},
 };
 use kogge_backup::{Restore, data::SavedClaim};
 use kogge_client::Apply;
@@ -130,7 +130,7 @@ async fn borrow(job: &Job, name: &str) -> anyhow::Result<()> {
         format!("the prefix of Velero on {} does not end with the cluster's name", job.name)
     })?;
     spec["objectStorage"]["prefix"] = format!("{shared}{}", job.backup.source().name()).into();
-    spec["accessMode"] = "ReadOnly".into();
+    spec["accessMode"] = READ_ONLY_MODE.into();
     spec["default"] = false.into();
     let location = json!({"apiVersion": API_VERSION, "kind": LOCATION,
         "metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec});

@@ -83,7 +83,7 @@ fn location(location: &Location) -> Markup {
                 (parts::status(tone, phase))
                 small.message { (shorten(&location.status.message, 200)) }
             }
-            td { @if location.spec.is_read_only() { "ReadOnly" } @else { "ReadWrite" } }
+            td { @if location.spec.is_read_only() { (names::READ_ONLY_MODE) } @else { "ReadWrite" } }
             td { @if location.spec.is_encrypted() { "yes" } @else { "no" } }
         }
     }

@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 use super::{holds_secrets, is_secret};
-use crate::ObjectKey;
+use crate::{ObjectKey, names};
 
 /// The end of a shortened message.
 const LEFT_OUT: &str = " (the full message is left out: it may quote the Secret)";
@@ -21,6 +21,11 @@ const OWN_CAUSES: [&str; 3] = [
 /// The fields of a Secret, and of most other objects.
 const FIELDS: [&str; 6] = ["spec", "data", "stringData", "type", "metadata", "immutable"];
 
+/// The words with which Argo CD, Flux, Helm and kubectl name the kind, and those of a refused write.
+const KIND_WORDS: [&str; 2] = ["Secret", "secrets"];
+const REFUSAL_WORDS: [&str; 8] =
+    ["invalid", "denied", "apply", "patch", "dry-run", "cannot be handled", "map[", "{"];
+
 /// Shortens a message about a Secret to its reason and the names of fields. Other messages, and
 /// those that are already short, stay as they are.
 pub fn without_values(key: &ObjectKey, message: String) -> String {
@@ -31,6 +36,28 @@ pub fn without_values(key: &ObjectKey, message: String) -> String {
 pub fn without_values_of(object: &Value, message: String) -> String {
     let key = ObjectKey::of(object);
     if holds_secrets(object) { shorten(&key, message) } else { message }
+}
+
+/// Like [`without_values`], for a tool's message that may be about any of its objects.
+pub(super) fn without_quoted_secret(message: String) -> String {
+    let mut words = message.split(|it: char| !it.is_ascii_alphanumeric() && it != '-');
+    let lower = message.to_lowercase();
+    let is_refusal = REFUSAL_WORDS.iter().any(|it| lower.contains(it));
+    if !is_refusal || !words.any(|it| KIND_WORDS.contains(&it)) {
+        return message;
+    }
+    let subject =
+        secret_name(&message).map_or_else(|| "a Secret".to_owned(), |it| format!("Secret {it}"));
+    // Without its own start, no part of the message passes for a text of kogge.
+    let cause = format!("could not apply {subject}: ({message})");
+    without_values(&ObjectKey::new("", "Secret", "", ""), cause)
+}
+
+/// Finds the name in `Secret "db"` or `Secret/shop/db`.
+fn secret_name(message: &str) -> Option<&str> {
+    let (_, rest) = message.split_once("Secret \"").or_else(|| message.split_once("Secret/"))?;
+    let name = rest.split(['"', ' ', ':']).next()?;
+    name.split('/').all(|it| names::dns_subdomain(it).is_ok()).then_some(name)
 }
 
 fn shorten(key: &ObjectKey, message: String) -> String {
@@ -128,6 +155,27 @@ mod tests {
             "it is invalid",
         );
         check("hunter2 is no password", "the API server refused it");
+    }
+
+    #[test]
+    fn message_of_a_tool_is_shortened_if_a_secret_was_refused() {
+        let short = |message: &str| without_quoted_secret(message.to_owned()).replace(LEFT_OUT, "");
+        assert_eq!(
+            short(r#"error when patching: Secret "db" is invalid: patch: "map[data:map[a:aHVu]]""#),
+            "could not apply Secret db: it is invalid"
+        );
+        assert_eq!(
+            short("Secret/shop/db dry-run failed: .data.pin: expected string, got 9731"),
+            "could not apply Secret shop/db: the API server refused it: data.pin"
+        );
+        assert_eq!(
+            short(r#"error when applying patch: {"data":{"a":"aHVu"}} to: Resource=secrets"#),
+            "could not apply a Secret: the API server refused it"
+        );
+        for kept in [r#"Secret "git" not found"#, r#"Service "external-secrets" is invalid: port"#]
+        {
+            assert_eq!(short(kept), kept);
+        }
     }
 
     #[test]

@@ -1,15 +1,17 @@
 //! The one definition of a secret, for everything that kogge shows or logs.
 //!
 //! [`holds_secrets`] finds the objects whose values are all secret, and [`FIELDS`] has the single
-//! fields of other objects. `messages` shortens the errors about such objects, and `urls` removes
-//! credentials from addresses.
+//! fields of other objects. `messages` shortens the errors about such objects, `urls` removes
+//! credentials from addresses, and `inline` has the values in the applications of Argo CD and Flux.
 
+mod inline;
 mod messages;
 mod urls;
 
 use serde_json::Value;
 
 pub use self::{
+    inline::InlineValues,
     messages::{without_values, without_values_of},
     urls::redacted,
 };
@@ -27,14 +29,20 @@ enum Content {
     /// Users put secrets there. A page shows the field to those who may read its object. A plan or
     /// a report does not, since others read them later.
     Doubtful,
+    /// The fields of an Application of Argo CD, with URLs and inline values at any depth.
+    Application,
 }
 
+const ARGO: &str = "argoproj.io";
 const NOTIFICATIONS: &str = "notification.toolkit.fluxcd.io";
 const KUSTOMIZATIONS: &str = "kustomize.toolkit.fluxcd.io";
 const RELEASES: &str = "helm.toolkit.fluxcd.io";
 
-/// A group, a field of the spec of its kinds, and the content of that field.
-const FIELDS: [(&str, &str, Content); 9] = [
+/// A group, a field of the spec of its kinds, and the content of that field. An empty name stands
+/// for the whole object.
+const FIELDS: [(&str, &str, Content); 11] = [
+    (ARGO, "", Content::Application),
+    (KUSTOMIZATIONS, "application", Content::Application),
     (NOTIFICATIONS, "address", Content::Secret),
     (NOTIFICATIONS, "proxy", Content::Secret),
     ("source.toolkit.fluxcd.io", "url", Content::Url),
@@ -73,9 +81,38 @@ pub fn is_secret_field(object: &Value, path: &str) -> bool {
         let rest = path.strip_prefix("spec.").and_then(|it| it.strip_prefix(field));
         rest.is_some_and(|it| it.is_empty() || it.starts_with(['.', '[']))
     };
-    let group = object::group(object);
-    holds_secrets(object) && path != "type"
-        || FIELDS.iter().any(|(own, field, _)| *own == group && (path == "spec" || within(field)))
+    let is_secret = |(field, content)| match content {
+        Content::Application => {
+            (path == "spec" || str::is_empty(field) || within(field)) && has_inline(object, path)
+        }
+        _ => path == "spec" || within(field),
+    };
+    holds_secrets(object) && path != "type" || fields_of(object::group(object)).any(is_secret)
+}
+
+fn fields_of(group: &str) -> impl Iterator<Item = (&'static str, Content)> {
+    let own = FIELDS.into_iter().filter(move |(own, ..)| *own == group);
+    own.map(|(_, field, content)| (field, content))
+}
+
+fn pointer(field: &str) -> String {
+    if field.is_empty() { String::new() } else { format!("/spec/{field}") }
+}
+
+/// Whether the value at a path has inline values or credentials. A name may have dots, so the last
+/// part of the path that exists decides.
+fn has_inline(object: &Value, path: &str) -> bool {
+    let mut hidden = object.clone();
+    inline::hide("", &mut hidden, "");
+    let mut found = String::new();
+    for name in path.split(['.', '[', ']']).filter(|it| !it.is_empty()) {
+        let deeper = format!("{found}/{name}");
+        if object.pointer(&deeper).is_none() {
+            break;
+        }
+        found = deeper;
+    }
+    object.pointer(&found) != hidden.pointer(&found)
 }
 
 /// Replaces the secrets in an object with a text. The names of fields stay.
@@ -87,12 +124,22 @@ pub fn hide(object: &mut Value, text: &str) {
 /// Like [`hide`], for a patch of an object of this group. A patch need not name its kind, and its
 /// annotation of kubectl has all fields of the object.
 pub fn hide_in_patch(group: &str, patch: &mut Value, text: &str) {
-    if !FIELDS.iter().any(|(own, _, content)| *own == group && *content != Content::Doubtful) {
+    let hidden = || fields_of(group).filter(|(_, content)| *content != Content::Doubtful);
+    if hidden().next().is_none() {
         return;
     }
     if let Value::Array(operations) = patch {
-        for value in operations.iter_mut().filter_map(|it| it.get_mut("value")) {
-            hide_values(value, text);
+        for operation in operations {
+            let path = object::text(operation, "/path");
+            let may_set = |(field, content)| {
+                let own = pointer(field);
+                content != Content::Application || path.starts_with(&own) || own.starts_with(path)
+            };
+            if hidden().any(may_set)
+                && let Some(value) = operation.get_mut("value")
+            {
+                hide_values(value, text);
+            }
         }
         return;
     }
@@ -106,17 +153,21 @@ pub fn hide_in_patch(group: &str, patch: &mut Value, text: &str) {
 fn hide_of_group(group: &str, object: &mut Value, text: &str) {
     let has_only_secrets = holds_secrets(object);
     let mut has_any = has_only_secrets;
-    for (_, field, content) in FIELDS.iter().filter(|(own, ..)| *own == group) {
-        let Some(Value::String(value)) = object.pointer_mut(&format!("/spec/{field}")) else {
-            continue;
-        };
-        let shown = match content {
-            Content::Secret => text.to_owned(),
-            Content::Url => redacted(value),
-            Content::Doubtful => continue,
-        };
-        has_any |= shown != *value;
-        *value = shown;
+    for (field, content) in fields_of(group).filter(|(_, it)| *it != Content::Doubtful) {
+        let Some(value) = object.pointer_mut(&pointer(field)) else { continue };
+        let stored = value.clone();
+        match (content, &stored) {
+            (Content::Secret, Value::String(_)) => *value = text.into(),
+            (Content::Url, Value::String(url)) => *value = redacted(url).into(),
+            (Content::Application, _) => inline::hide(field, value, text),
+            _ => {}
+        }
+        has_any |= *value != stored;
+        if content == Content::Application
+            && let Some(status) = object.get_mut("status")
+        {
+            inline::hide_in_messages(status, &InlineValues::of(&stored));
+        }
     }
     // Some tools copy the whole object into an annotation.
     let annotations = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
@@ -151,6 +202,12 @@ mod tests {
 
     use super::*;
 
+    fn source() -> Value {
+        let helm = json!({"values": "a: hunter2", "valuesObject": {"a.b": "hunter2"},
+            "parameters": [{"name": "password", "value": "hunter2"}]});
+        json!({"repoURL": "https://a:hunter2@b/c", "targetRevision": "main", "helm": helm})
+    }
+
     /// Each object has the secret at its path.
     fn samples() -> Vec<(Value, &'static str)> {
         let of = |api_version: &str, kind: &str, metadata: Value, field: &str, value: Value| json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, field: value});
@@ -170,6 +227,12 @@ mod tests {
             ),
             (flux(NOTIFICATIONS, json!({"address": "https://a/hunter2"})), "spec.address"),
             (flux("source.toolkit.fluxcd.io", json!({"url": "https://a:hunter2@b/c"})), "spec.url"),
+            (flux(ARGO, json!({"source": {"repoURL": "https://a:hunter2@b/c"}})), "spec.source"),
+            (flux(ARGO, json!({"sources": [source()]})), "spec.sources[0].helm.valuesObject.a.b"),
+            (
+                flux(KUSTOMIZATIONS, json!({"application": {"source": source()}})),
+                "spec.application.source.helm.parameters[0].value",
+            ),
         ]
     }
 
@@ -181,6 +244,26 @@ mod tests {
             hide(&mut object, "hidden");
             assert!(!object.to_string().contains("hunter2"), "{object}");
         }
+    }
+
+    #[test]
+    fn application_loses_its_values_in_the_status_too() {
+        let mut application = json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Application",
+            "spec": {"source": source()},
+            "status": {"history": [{"source": source()}], "conditions": [{"message": "bad hunter2"}]}});
+        assert!(!is_secret_field(&application, "spec.source.targetRevision"));
+        hide(&mut application, "hidden");
+        let shown = application.to_string();
+        assert!(!shown.contains("hunter2"), "{shown}");
+        assert!(["password", "https://b/c", "main"].iter().all(|it| shown.contains(it)), "{shown}");
+    }
+
+    #[test]
+    fn patch_of_a_kustomization_loses_only_the_application() {
+        let mut patch = json!([{"path": "/spec/path", "value": "prod"},
+            {"path": "/spec/application/source", "value": "hunter2"}]);
+        hide_in_patch(KUSTOMIZATIONS, &mut patch, "hidden");
+        assert_eq!([&patch[0]["value"], &patch[1]["value"]], ["prod", "hidden"]);
     }
 
     #[test]

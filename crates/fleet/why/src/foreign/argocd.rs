@@ -123,14 +123,10 @@ fn tool_status(stored: &Value) -> ToolStatus {
     let words = [sync, health, if has_failed { "sync failed" } else { "" }];
     let words: Vec<&str> = words.into_iter().filter(|it| !it.is_empty()).collect();
     let time = json::time(&status["reconciledAt"]);
-    let inline = sources(stored).iter().flat_map(|source| {
-        ["/helm/values", "/helm/valuesObject", "/helm/parameters", "/plugin"]
-            .map(|path| object::at(source, path))
-    });
     ToolStatus {
         outcome,
         text: if words.is_empty() { "no status".to_owned() } else { short(&words.join(", ")) },
-        message: cleaned(message, inline),
+        message: cleaned(message, stored),
         time,
         stale_at: time.filter(|_| !is_skipped).and_then(|it| it.checked_add(STALE_AFTER).ok()),
     }

@@ -91,11 +91,10 @@ fn tool_status(stored: &Value) -> ToolStatus {
     let is_renewed = stored["kind"] == KUSTOMIZATION.name && is_ready && !is_suspended;
     let interval = duration::parse_go(text(stored, "/spec/interval")).filter(|_| is_renewed);
     let patience = interval.map(|it| it.saturating_mul(MISSED_RUNS).max(LEAST_PATIENCE));
-    let inline = ["/spec/values", "/spec/postBuild/substitute"].map(|it| object::at(stored, it));
     ToolStatus {
         outcome,
         text: words,
-        message: cleaned(message, inline.into_iter()),
+        message: cleaned(message, stored),
         time,
         stale_at: time.zip(patience).and_then(|(time, patience)| time.checked_add(patience).ok()),
     }

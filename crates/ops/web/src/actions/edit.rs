@@ -42,9 +42,13 @@ pub(super) fn plan(Request { key, object, form, .. }: &Request<'_>) -> Plan {
         };
     }
     let draft = Draft { text: posted("yaml").unwrap_or_else(|| original.clone()), original };
-    let mut plan = match patch(key, &draft, &yaml::redacted(strip(object.clone()))) {
+    let shown = yaml::redacted(strip(object.clone()));
+    let mut plan = match patch(key, &draft, &shown) {
         Err(fault) => nothing(&format!("The text cannot be applied: {fault}")),
         Ok(None) => nothing("Change the text, and choose Preview."),
+        Ok(Some(patch)) if replaces_hidden(&patch, object, &shown) => {
+            nothing("You have changed a list with values that this page hides. Use the command.")
+        }
         Ok(Some(patch)) => Plan {
             writes: vec![Write::merge(key, patch)],
             ..nothing("The hub has tried your changes.")
@@ -76,6 +80,17 @@ fn patch(key: &ObjectKey, draft: &Draft, live: &Value) -> Result<Option<Value>, 
             "somebody has changed {field} meanwhile; copy your changes, and open the page again"
         )),
         None => Ok(patch),
+    }
+}
+
+/// Whether a merge patch has a list in which the page has hidden something. It would store the placeholders.
+fn replaces_hidden(patch: &Value, stored: &Value, shown: &Value) -> bool {
+    match patch {
+        Value::Object(fields) => {
+            fields.iter().any(|(name, it)| replaces_hidden(it, &stored[name], &shown[name]))
+        }
+        Value::Array(_) => shown.is_array() && stored != shown,
+        _ => false,
     }
 }
 
@@ -118,6 +133,15 @@ mod tests {
             &draft,
             &json!({"metadata": {"name": "a", "labels": {"x": "z"}}, "data": {"b": "c", "d": "newer"}}),
         )
+    }
+
+    #[test]
+    fn list_with_hidden_values_cannot_be_replaced() {
+        let source = json!({"helm": {"parameters": [{"name": "a", "value": "hunter2"}]}});
+        let stored = json!({"apiVersion": "argoproj.io/v1alpha1", "spec": {"sources": [source]}});
+        let shown = yaml::redacted(stored.clone());
+        assert!(replaces_hidden(&json!({"spec": {"sources": []}}), &stored, &shown));
+        assert!(!replaces_hidden(&json!({"spec": {"info": []}}), &stored, &shown));
     }
 
     #[test]

@@ -152,6 +152,11 @@ impl Client {
         self.reconnects.send_replace(());
     }
 
+    /// Whether requests wait for the renewal of the login, such as a run of a credential plugin.
+    pub fn is_signing_in(&self) -> bool {
+        self.transports.as_ref().is_some_and(|it| it.own.is_signing_in())
+    }
+
     /// Returns at the next call of [`Client::reconnect`].
     pub(crate) async fn aborted(&self) {
         // The sender lives as long as the client does.

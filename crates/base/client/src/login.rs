@@ -1,7 +1,8 @@
 //! The credentials of a kubeconfig's user, and their renewal from a file, a credential plugin or an
 //! issuer.
 //!
-//! As in kubectl, a plugin runs again when its result expires or the server refuses it.
+//! As in kubectl, a plugin runs again when its result expires or the server refuses it. A caller's
+//! timeout does not end a renewal, and a failed one is repeated only after a wait.
 
 use std::{
     io::{IsTerminal as _, stdin},
@@ -10,16 +11,22 @@ use std::{
     time::Duration,
 };
 
+use futures::{FutureExt as _, future::BoxFuture};
 use http::HeaderValue;
 use jiff::Timestamp;
 use kogge_model::{
+    backoff::Backoff,
     object::text,
     yaml::{Reading, documents},
 };
 use kube::config::{ExecConfig, ExecInteractiveMode};
 use rustls::{pki_types::UnixTime, sign::CertifiedKey};
 use serde_json::{Value, json};
-use tokio::{process::Command, sync::Mutex, time::Instant};
+use tokio::{
+    process::Command,
+    sync::Mutex,
+    time::{Instant, timeout},
+};
 
 use crate::{error::NoLogin, kubeconfig::file_or_data, oidc, tls};
 
@@ -31,6 +38,12 @@ const MARGIN: Duration = Duration::from_secs(30);
 
 /// The shortest time between two runs of a plugin whose results are refused or have expired.
 const SHORTEST: Duration = Duration::from_secs(2);
+
+/// The waits after failed renewals. Each run of a plugin may open a browser.
+const RETRIES: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_mins(1));
+
+/// The time for a renewal. It lets a person sign in with a browser.
+const LONGEST_RENEWAL: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Default)]
 pub(crate) struct Credential {
@@ -47,10 +60,20 @@ enum Source {
 }
 
 pub(crate) struct Login {
-    source: Source,
-    current: Mutex<Current>,
+    source: Arc<Source>,
+    state: Mutex<State>,
 }
 
+struct State {
+    current: Current,
+    /// It is stored here, so that the next caller continues it after a caller has given up.
+    renewal: Option<BoxFuture<'static, Result<Current, NoLogin>>>,
+    /// The cause of the last failed renewal, and the time of the next attempt.
+    failure: Option<(String, Instant)>,
+    retries: Backoff,
+}
+
+#[derive(Clone)]
 struct Current {
     credential: Credential,
     since: Instant,
@@ -73,23 +96,56 @@ impl Login {
         };
         let mut current = Current { credential, since: Instant::now(), until: None };
         source.renew(&mut current).await?;
-        Ok(Self { source, current: Mutex::new(current) })
+        let state = State { current, renewal: None, failure: None, retries: RETRIES };
+        Ok(Self { source: Arc::new(source), state: Mutex::new(state) })
     }
 
     /// Returns the credential for a request.
     pub async fn credential(&self) -> Result<Credential, NoLogin> {
-        let mut current = self.current.lock().await;
-        if current.until.is_some_and(|it| it <= Instant::now()) {
-            self.source.renew(&mut current).await?;
+        let mut state = self.state.lock().await;
+        if state.current.until.is_some_and(|it| it <= Instant::now()) {
+            state.renew(&self.source).await?;
         }
-        Ok(current.credential.clone())
+        Ok(state.current.credential.clone())
     }
 
     /// Records that the server has refused the credential.
     pub async fn refused(&self) {
-        let mut current = self.current.lock().await;
+        let current = &mut self.state.lock().await.current;
         current.until = Some(current.since + SHORTEST);
     }
+
+    pub fn is_renewing(&self) -> bool {
+        self.state.try_lock().map_or(true, |it| it.renewal.is_some())
+    }
+}
+
+impl State {
+    async fn renew(&mut self, source: &Arc<Source>) -> Result<(), NoLogin> {
+        if let Some((why, _)) = self.failure.as_ref().filter(|(_, at)| Instant::now() < *at) {
+            return Err(NoLogin(why.clone()));
+        }
+        let start = || renewed(source.clone(), self.current.clone()).boxed();
+        let outcome = self.renewal.get_or_insert_with(start).await;
+        self.renewal = None;
+        match outcome {
+            Ok(current) => {
+                self.current = current;
+                self.retries.reset();
+                Ok(())
+            }
+            Err(error) => {
+                self.failure = Some((error.0.clone(), Instant::now() + self.retries.next_wait()));
+                Err(error)
+            }
+        }
+    }
+}
+
+async fn renewed(source: Arc<Source>, mut current: Current) -> Result<Current, NoLogin> {
+    let late = |_| NoLogin(format!("the login was not renewed within {LONGEST_RENEWAL:?}"));
+    timeout(LONGEST_RENEWAL, source.renew(&mut current)).await.map_err(late)??;
+    Ok(current)
 }
 
 impl Source {
@@ -220,19 +276,59 @@ fn remaining(status: &Value) -> Option<Duration> {
 mod tests {
     use super::*;
 
-    /// A plugin whose token is the number of its runs.
+    /// A plugin whose token is the number of its runs. It waits while the file `slow` exists, and
+    /// fails if `expired` does.
     async fn counting(dir: &tempfile::TempDir, more: &str) -> Login {
-        let count = dir.path().join("runs").display().to_string();
+        let dir = dir.path().display();
         let script = format!(
-            r#"echo >>{count}; echo "{{status: {{token: run$(wc -l <{count}), {more}}}}}""#
+            r#"cd {dir}; echo >>runs; while [ -e slow ]; do :; done; [ -e expired ] && exit 1
+            echo "{{status: {{token: run$(wc -l <runs), {more}}}}}""#
         );
         let plugin = serde_json::from_value(json!({"command": "sh", "args": ["-c", script]}));
         Login::of(&json!({}), Some(plugin.unwrap())).await.unwrap()
     }
 
-    async fn header_after(login: &Login, seconds: u64) -> HeaderValue {
+    /// The clock runs during the call, since a paused one would skip the time for a renewal.
+    async fn credential_after(login: &Login, seconds: u64) -> Result<Credential, NoLogin> {
         tokio::time::advance(Duration::from_secs(seconds)).await;
-        login.credential().await.unwrap().authorization.unwrap()
+        tokio::time::resume();
+        let credential = login.credential().await;
+        tokio::time::pause();
+        credential
+    }
+
+    async fn header_after(login: &Login, seconds: u64) -> HeaderValue {
+        credential_after(login, seconds).await.unwrap().authorization.unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_renewal_is_repeated_only_after_a_wait() {
+        let dir = tempfile::tempdir().unwrap();
+        let login = counting(&dir, "").await;
+        std::fs::write(dir.path().join("expired"), "").unwrap();
+        for seconds in [9000, 0, 1] {
+            login.refused().await;
+            let cause = credential_after(&login, seconds).await.err().unwrap().0;
+            assert!(cause.starts_with("credential plugin sh failed"), "{cause}");
+        }
+        std::fs::remove_file(dir.path().join("expired")).unwrap();
+        assert_eq!(header_after(&login, 60).await, "Bearer run3");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn renewal_outlasts_the_timeouts_of_its_callers() {
+        let dir = tempfile::tempdir().unwrap();
+        let login = counting(&dir, "").await;
+        std::fs::write(dir.path().join("slow"), "").unwrap();
+        login.refused().await;
+        tokio::time::advance(SHORTEST).await;
+        for _ in 0..3 {
+            assert!(timeout(Duration::from_secs(10), login.credential()).await.is_err());
+            assert!(login.is_renewing());
+        }
+        std::fs::remove_file(dir.path().join("slow")).unwrap();
+        assert_eq!(header_after(&login, 0).await, "Bearer run2");
+        assert!(!login.is_renewing());
     }
 
     #[tokio::test(start_paused = true)]

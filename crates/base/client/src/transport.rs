@@ -69,6 +69,10 @@ impl Transport {
         &self.config
     }
 
+    pub fn is_signing_in(&self) -> bool {
+        self.login.is_renewing()
+    }
+
     /// Closes the idle connections. Later requests use none of the others.
     pub fn reset(&self) {
         locks::lock(&self.pool).take();

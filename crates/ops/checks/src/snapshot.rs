@@ -29,6 +29,8 @@ pub struct Snapshot {
     pub namespace: Option<String>,
     /// The reason why `clusters` may be incomplete.
     pub unlisted: Option<Unread>,
+    /// The selected contexts that are hubs, or second contexts of a cluster.
+    pub left_out: Vec<String>,
     /// Whether a report unpacks one cluster at a time, and not one on each core.
     pub saves_memory: bool,
     /// The settings and facts that only one group of rules reads. See [`Snapshot::input`].

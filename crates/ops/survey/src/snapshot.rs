@@ -49,7 +49,9 @@ async fn read_contexts(
     let mut clusters: Vec<Cluster> = stream::iter(reads).buffer_unordered(parallel).collect().await;
     clusters.sort_by(|a, b| a.name.cmp(&b.name));
     let namespace = request.namespace.clone();
-    Ok(Snapshot { now, clusters, namespace, saves_memory, ..Snapshot::default() })
+    let left_out = contexts.all().iter().filter(|it| !reached.contains_key(&it.name));
+    let left_out = left_out.map(|it| it.own.name.clone()).collect();
+    Ok(Snapshot { now, clusters, namespace, left_out, saves_memory, ..Snapshot::default() })
 }
 
 async fn read_context(

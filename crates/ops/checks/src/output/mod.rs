@@ -23,6 +23,8 @@ pub fn json(report: &Report) -> String {
         clusters: &'a [String],
         #[serde(skip_serializing_if = "<[String]>::is_empty")]
         unreached: &'a [String],
+        #[serde(skip_serializing_if = "<[String]>::is_empty")]
+        left_out: &'a [String],
         problems: &'a [Problem],
         not_assessable: &'a [Gap],
         passed: Vec<&'a str>,
@@ -40,6 +42,7 @@ pub fn json(report: &Report) -> String {
         }),
         clusters: &report.clusters,
         unreached: &report.unreached,
+        left_out: &report.left_out,
         problems: &report.problems,
         not_assessable: &report.not_assessable,
         passed: report.passed.iter().map(|it| it.id).collect(),

@@ -69,6 +69,7 @@ pub fn report(snapshot: &Snapshot, rules: &[&'static Rule], exceptions: &Excepti
         rules: rules.to_vec(),
         clusters: snapshot.clusters.iter().filter_map(cluster_name).collect(),
         unreached: unreached.map(|it| it.name.clone()).collect(),
+        left_out: snapshot.left_out.clone(),
         problems: folds.problems(),
         exceptions: run.exception_uses(),
         not_assessable: gaps(run.gaps),

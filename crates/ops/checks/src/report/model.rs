@@ -21,6 +21,8 @@ pub struct Report {
     pub clusters: Vec<String>,
     /// The plain contexts among `clusters` on which no rule could run.
     pub unreached: Vec<String>,
+    /// The selected contexts that are hubs, or second contexts of a cluster.
+    pub left_out: Vec<String>,
     /// The problems, by severity, then by the number of clusters, then by that of findings.
     pub problems: Vec<Problem>,
     pub not_assessable: Vec<Gap>,
@@ -167,6 +169,9 @@ impl Report {
         }
         if !self.unreached.is_empty() {
             text += &format!(". Not read: {}", list(&self.unreached, MOST_NAMED));
+        }
+        if !self.left_out.is_empty() {
+            text += &format!(". Left out: {}", list(&self.left_out, MOST_NAMED));
         }
         if !self.errors.is_empty() {
             text += &format!(". {} could not be read", count(self.errors.len(), "file"));

@@ -105,9 +105,10 @@ impl Context {
         state.client = client.as_ref().ok().cloned();
         let life = if client.is_ok() { ANSWER_LIFE } else { REFUSAL_LIFE };
         let outcome = match client {
-            Ok(client) => timeout(limit, self.probe(client)).await.unwrap_or_else(|_| {
-                Err(no_answer(&format!("The API server did not answer within {limit:?}")))
-            }),
+            Ok(client) => {
+                let outcome = timeout(limit, self.probe(client.clone())).await;
+                outcome.unwrap_or_else(|_| Err(late(&client, limit)))
+            }
             Err(refusal) => Err(refusal),
         };
         state.last = Some((Instant::now() + life, outcome.clone()));
@@ -137,7 +138,7 @@ impl Context {
     }
 
     pub(super) fn has_server_of(&self, other: &Self) -> bool {
-        self.login.server == other.login.server
+        self.login.server.trim_end_matches('/') == other.login.server.trim_end_matches('/')
     }
 
     /// Every client of a context comes from here, and so is read-only.
@@ -196,6 +197,13 @@ async fn run_plugin(signed_in: &SignedIn, connect: &Connect) -> Result<Client, S
 fn git_version(body: &str) -> Option<String> {
     let version: Value = serde_json::from_str(body).ok()?;
     Some(shorten(version["gitVersion"].as_str()?, LONGEST_CAUSE))
+}
+
+fn late(client: &Client, limit: Duration) -> Unread {
+    if client.is_signing_in() {
+        return refused(&format!("The login has expired, and its renewal takes over {limit:?}"));
+    }
+    no_answer(&format!("The API server did not answer within {limit:?}"))
 }
 
 fn no_kubernetes() -> Unread {

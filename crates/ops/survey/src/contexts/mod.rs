@@ -23,7 +23,7 @@ pub use self::{
     select::{NoSuchContext, Selection},
 };
 
-/// Cheap to clone. A cluster with two contexts is read through the earlier one.
+/// Cheap to clone. A server with two contexts is read through the earlier one.
 #[derive(Clone)]
 pub struct Contexts {
     all: Arc<[Arc<Context>]>,
@@ -38,6 +38,8 @@ enum Doubt<'a> {
     SameAs(&'a Context),
     /// One server can be a proxy for many clusters.
     SameServerAs(&'a Context),
+    /// A clone has the uid of its original, and one cluster can have two addresses.
+    SameUidAs(&'a Context),
 }
 
 impl Contexts {
@@ -78,10 +80,18 @@ impl Contexts {
                     command!("--context {}", name)
                 ),
                 Doubt::SameAs(first) => {
-                    format!("Context {name} is left out: it is the cluster of {}.", first.own.name)
+                    format!(
+                        "Context {name} is left out: it is the cluster of {0}. To read that cluster as {name}, do not select {0}.",
+                        first.own.name
+                    )
                 }
                 Doubt::SameServerAs(first) => format!(
                     "The contexts {} and {name} have the same server, so one cluster may count twice.",
+                    first.own.name
+                ),
+                Doubt::SameUidAs(first) => format!(
+                    "The contexts {} and {name} have different servers, but the same uid of \
+                     kube-system. Unless one is a clone, their cluster counts twice.",
                     first.own.name
                 ),
             })
@@ -121,13 +131,18 @@ impl Contexts {
                 (Some(Identity::Cluster(Some(own))), Some(Identity::Cluster(Some(uid))))
                     if *own == uid =>
                 {
-                    return Some(Doubt::SameAs(other));
+                    if other.has_server_of(context) {
+                        return Some(Doubt::SameAs(other));
+                    }
+                    possible = Some(Doubt::SameUidAs(other));
                 }
                 (Some(Identity::Cluster(Some(_))), Some(Identity::Cluster(Some(_)))) => {}
-                (Some(_), Some(_)) if other.has_server_of(context) => possible = Some(other),
+                (Some(_), Some(_)) if other.has_server_of(context) => {
+                    possible = Some(Doubt::SameServerAs(other));
+                }
                 _ => {}
             }
         }
-        possible.map(Doubt::SameServerAs)
+        possible
     }
 }

@@ -101,12 +101,23 @@ async fn server_without_kubernetes_is_no_empty_cluster() {
 async fn hubs_and_duplicates_are_left_out() {
     let hub = server("v1.37.0+kogge", "9", |_| None);
     let all = [("a", cluster("1")), ("b", cluster("1")), ("c", cluster("2")), ("fleet", hub)];
-    let contexts = Contexts::new(all.into_iter().map(|(name, it)| context(name, it)).collect());
+    let mut all = all.map(|(name, it)| context(name, it));
+    all[1].login.server = "https://a/".to_owned();
+    let contexts = Contexts::new(all.into());
     assert_eq!(contexts.reach(LIMIT).await.into_keys().collect::<Vec<_>>(), ["a", "c"]);
     insta::assert_snapshot!(contexts.notes().join("\n"), @r"
-    Context b is left out: it is the cluster of a.
+    Context b is left out: it is the cluster of a. To read that cluster as b, do not select a.
     Context fleet is a hub, and is left out. To read its fleet, use --context fleet without --contexts.
     ");
+    let report = crate::check(&FleetSource::Contexts(contexts), None, Timestamp::UNIX_EPOCH).await;
+    assert!(report.unwrap().summary().ends_with("Left out: b, fleet."));
+}
+
+#[tokio::test]
+async fn clone_with_another_server_is_read_too() {
+    let contexts = Contexts::new(vec![context("a", cluster("1")), context("b", cluster("1"))]);
+    assert_eq!(contexts.reach(LIMIT).await.len(), 2);
+    assert!(contexts.notes()[0].contains("Unless one is a clone"));
 }
 
 #[tokio::test]

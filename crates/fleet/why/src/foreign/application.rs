@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{APPLICATION, KINDS, WORKLOADS, argocd, flux, workload::Mark};
 use crate::State;
 
-/// An application keeps the names of this many objects besides its workloads.
+/// An application keeps the names of this many objects besides its workloads and children.
 const MOST_OTHERS: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -132,6 +132,8 @@ pub struct Application {
     pub status: ToolStatus,
     /// The workloads in the status, each with whether it must exist.
     pub workloads: BTreeMap<ObjectKey, bool>,
+    /// The applications in the status, each with whether it must exist.
+    pub children: BTreeMap<ObjectKey, bool>,
     /// The first of the other objects in the status.
     pub others: Vec<ObjectKey>,
     pub omitted_others: usize,
@@ -167,6 +169,8 @@ impl Application {
         if WORKLOADS.iter().any(|it| it.matches(&key)) {
             let must_exist = must_exist && !kogge_sync::live::may_vanish(&key);
             self.workloads.insert(key, must_exist);
+        } else if Tool::of(&key).is_some() {
+            self.children.insert(key, must_exist);
         } else if self.others.len() < MOST_OTHERS {
             self.others.push(key);
         } else {

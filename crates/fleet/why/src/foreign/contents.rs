@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
+use kogge_api::flux::LiveHealth;
 use kogge_model::{ObjectKey, object};
 use kogge_sync::fault::{self, Fault, Sign, excerpt};
 use serde_json::Value;
@@ -100,6 +101,29 @@ impl Contents {
         }
         let fault = |(key, all): (_, Vec<&Sign>)| Some((key, Sign::fault(all.into_iter(), now)?));
         signs.into_iter().filter_map(fault).collect()
+    }
+
+    /// Returns the cause for each CronJob whose newest Job with a result has failed. A Job whose pods
+    /// cannot start never ends, so their fault is a result too.
+    pub(super) fn failed_cron_jobs(
+        &self,
+        faults: &BTreeMap<&ObjectKey, Fault>,
+    ) -> BTreeMap<&ObjectKey, String> {
+        let mut jobs: Vec<_> = self.workloads.values().filter(|it| it.cron_job.is_some()).collect();
+        jobs.sort_by_key(|it| it.created);
+        let mut failed = BTreeMap::new();
+        for job in jobs {
+            let cron_job = job.cron_job.as_ref().and_then(|it| self.workloads.get(it));
+            let Some(cron_job) = cron_job else { continue };
+            let rating = job.rate(faults.get(&job.key));
+            // A limit of the history may have removed a later Job that has succeeded.
+            if rating.health == LiveHealth::Healthy || cron_job.last_success > job.created {
+                failed.remove(&cron_job.key);
+            } else if rating.health.is_fault() {
+                failed.insert(&cron_job.key, format!("Job {}: {}", job.key.name, rating.message));
+            }
+        }
+        failed
     }
 }
 

@@ -74,6 +74,8 @@ struct Line<'a> {
     /// The state of the workloads alone.
     live: &'a OnCluster,
     run: Option<&'a Run>,
+    /// kogge has placed the workload.
+    is_own: bool,
 }
 
 /// Explains an application or a workload, on one cluster or on all. `None` if no cluster has it.
@@ -98,6 +100,9 @@ pub fn explain(
     let from = unique(runs.iter().flat_map(origin));
     let placed = match unique(runs.iter().map(|it| it.application.tool().text().to_owned())) {
         Some(tools) => format!("by {tools}; kogge only reads it"),
+        None if all.iter().any(|it| it.is_own) => {
+            "by kogge; the context of its hub shows why".to_owned()
+        }
         None => "by no application that kogge can see".to_owned(),
     };
     let mut lines: Vec<_> = from.iter().map(|it| ("from".to_owned(), it.clone())).collect();
@@ -124,8 +129,13 @@ fn lines<'a>(judged: &'a Judged, key: &ObjectKey, cluster: Option<&str>) -> Vec<
     let runs = judged.runs.iter().filter(|run| {
         run.application.key == *key && (is_wanted(&run.stored_on) || is_wanted(&run.live.name))
     });
-    let of_runs =
-        runs.map(|it| Line { state: &it.overall, word: it.word(), live: &it.live, run: Some(it) });
+    let of_runs = runs.map(|run| Line {
+        state: &run.overall,
+        word: run.word(),
+        live: &run.live,
+        run: Some(run),
+        is_own: false,
+    });
     let workloads = judged.workloads.iter();
     let workloads = workloads.filter(|it| it.key == *key && is_wanted(&it.report.name));
     let of_workloads = workloads.map(|workload| Line {
@@ -133,6 +143,7 @@ fn lines<'a>(judged: &'a Judged, key: &ObjectKey, cluster: Option<&str>) -> Vec<
         word: workload.report.state.text(),
         live: &workload.report,
         run: workload.owner.map(|it| &judged.runs[it]),
+        is_own: workload.is_own,
     });
     of_runs.chain(of_workloads).collect()
 }
@@ -140,7 +151,8 @@ fn lines<'a>(judged: &'a Judged, key: &ObjectKey, cluster: Option<&str>) -> Vec<
 fn facts(line: &Line<'_>, now: Timestamp) -> Vec<String> {
     let OnCluster { state, ready, replicas, revision, message, .. } = line.live;
     let mut live = match state {
-        State::Applied => "no workload to judge".to_owned(),
+        State::Applied if message.is_empty() => "no workload to judge".to_owned(),
+        State::Applied => "not judged".to_owned(),
         state => state.text().to_owned(),
     };
     if let (Some(ready), Some(replicas)) = (ready, replicas) {

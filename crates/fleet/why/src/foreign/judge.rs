@@ -7,7 +7,7 @@ use kogge_api::flux::LiveHealth;
 use kogge_model::ObjectKey;
 
 use super::{
-    Application, Contents, Outcome, POD, Place, WORKLOADS,
+    Application, CRON_JOB, Contents, Families, JOB, Outcome, POD, Place, WORKLOADS,
     run::{self, Run, badness},
     workload::{Mark, unrated},
 };
@@ -74,9 +74,7 @@ pub fn judge(observed: &Observed, now: Timestamp) -> Judged {
     for place in &observed.fleet {
         judged.add_cluster(observed, &place.name, now);
     }
-    for run in &mut judged.runs {
-        run.overall = run.worse_verdict(now);
-    }
+    Families::of(observed).judge(&mut judged.runs, observed, now);
     judged
 }
 
@@ -87,13 +85,19 @@ impl Judged {
         let nothing = Contents::default();
         let contents = found.unwrap_or(&nothing);
         let faults = contents.faults(now);
+        let mut failed = contents.failed_cron_jobs(&faults);
         let mut positions = BTreeMap::new();
         let mut marked = BTreeMap::<&Mark, Vec<usize>>::new();
         for (key, workload) in &contents.workloads {
             let mut rating = workload.rate(faults.get(key));
+            if let Some(cause) = failed.remove(key) {
+                rating.health = LiveHealth::Failed;
+                rating.message = cause;
+            }
             // Without its pods, a crash loop would look healthy between two crashes.
             let of_pods = gap(POD.name).filter(|_| !rating.health.is_fault());
-            if let Some(why) = gap(&key.kind).or(of_pods) {
+            let of_jobs = gap(JOB.name).filter(|_| CRON_JOB.matches(key));
+            if let Some(why) = gap(&key.kind).or(of_jobs).or(of_pods) {
                 rating.health = LiveHealth::NotReported;
                 why.clone_into(&mut rating.message);
             }

@@ -5,12 +5,14 @@
 //!
 //! Reading order: `contents` keeps the few fields of a cluster's objects that matter, as an `application`
 //! (from `argocd` or `flux`, with texts through `messages`) or a `workload`. `place` finds the cluster of a
-//! destination. `judge` joins them all into each `run`, and `explain` writes the result of `kogge why`.
+//! destination. `judge` joins them all into each `run`, `family` adds the verdicts on child
+//! applications, and `explain` writes the result of `kogge why`.
 
 mod application;
 mod argocd;
 mod contents;
 mod explain;
+mod family;
 mod flux;
 mod judge;
 mod messages;
@@ -29,6 +31,7 @@ pub use self::{
     application::{Application, Destination, Outcome, Tool, ToolStatus},
     contents::{Contents, Item},
     explain::{Explanation, explain},
+    family::Families,
     judge::{Judged, JudgedWorkload, Observed, judge},
     place::Place,
     run::{Run, summary},
@@ -45,9 +48,12 @@ pub const WORKLOADS: [Kind; 5] = [
     Kind::namespaced("apps", "v1", "Deployment", "deployments"),
     Kind::namespaced("apps", "v1", "StatefulSet", "statefulsets"),
     Kind::namespaced("apps", "v1", "DaemonSet", "daemonsets"),
-    Kind::namespaced("batch", "v1", "Job", "jobs"),
-    Kind::namespaced("batch", "v1", "CronJob", "cronjobs"),
+    JOB,
+    CRON_JOB,
 ];
+
+pub const JOB: Kind = Kind::namespaced("batch", "v1", "Job", "jobs");
+pub const CRON_JOB: Kind = Kind::namespaced("batch", "v1", "CronJob", "cronjobs");
 
 pub const POD: Kind = Kind::namespaced("", "v1", "Pod", "pods");
 

@@ -16,8 +16,10 @@ pub struct Run {
     pub runs_on: Option<String>,
     /// The tool's verdict, which may have become stale.
     pub status: ToolStatus,
-    /// kogge's verdict on the workloads.
+    /// kogge's verdict on the workloads, and on the applications that this one deploys.
     pub live: OnCluster,
+    /// Whether `live` is the verdict on such an application, which has a run of its own.
+    pub is_inherited: bool,
     /// The worse of the two verdicts.
     pub overall: OnCluster,
     /// Positions in [`Judged::workloads`](super::Judged::workloads).
@@ -46,6 +48,7 @@ impl Run {
             status,
             overall: unjudged.clone(),
             live: unjudged,
+            is_inherited: false,
             workloads: Vec::new(),
         }
     }
@@ -73,9 +76,10 @@ impl Run {
         self.status.outcome == Outcome::Suspended && self.overall.state == State::Pending
     }
 
-    /// Whether kogge cannot judge the workloads, and the tool reports no failure.
+    /// Whether kogge has no workload to judge or cannot see them, and the tool reports no failure.
     pub fn is_unjudged(&self) -> bool {
-        self.runs_on.is_none() && self.overall.state == State::Unknown
+        self.overall.state == State::Applied
+            || self.runs_on.is_none() && self.overall.state == State::Unknown
     }
 
     /// The overall state in a word or two.

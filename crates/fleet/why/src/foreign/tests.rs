@@ -291,7 +291,59 @@ fn gaps_are_named_and_never_healthy() {
     let outdated = live(|it| on_eu(&mut it.stored).fail("Application", "no"));
     assert!(outdated.starts_with("unknown: ") && outdated.ends_with("outdated: no"), "{outdated}");
     let job = json!({"group": "batch", "kind": "Job", "namespace": "shop", "name": "migrate"});
-    assert_eq!(run(&[argo(&json!({"status": {"resources": [job]}}))]).word(), "applied");
+    assert_eq!(run(&[argo(&json!({"status": {"resources": [job]}}))]).word(), "not judged");
+}
+
+/// A Kustomization whose inventory has these Kustomizations after many other objects.
+fn parent(name: &str, children: &[&str]) -> Value {
+    let others = (0..100).map(|it| format!("shop_{it}__ConfigMap"));
+    let own = |name| format!("flux-system_{name}_kustomize.toolkit.fluxcd.io_Kustomization");
+    let entries: Value =
+        others.chain(children.iter().map(own)).map(|it| json!({"id": it})).collect();
+    flux(&json!({"metadata": {"name": name}, "status": {"inventory": {"entries": entries}}}))
+}
+
+#[test]
+fn parent_is_as_bad_as_its_worst_descendant() {
+    let root = |objects: &[Value]| {
+        let family = [parent("a", &["a", "b"]), parent("b", &["a", "shop"]), web()];
+        let run = run(&[&family, objects].concat());
+        format!("{}: {}", run.word(), run.overall.message)
+    };
+    let shop = "Kustomization flux-system/shop";
+    assert_eq!(root(&[flux(&json!({}))]), "healthy: ");
+    assert_eq!(
+        root(&[flux(&json!({})), crashing_pod()]),
+        format!("unhealthy: {shop}: Deployment shop/web: {CRASH}")
+    );
+    assert_eq!(root(&[parent("shop", &[])]), "not judged: ");
+    let remote = flux(&json!({"spec": {"kubeConfig": {"secretRef": {"name": "far"}}}}));
+    assert!(root(&[remote]).starts_with(&format!("not judged: {shop}: it runs on")));
+    assert!(root(&[]).starts_with("unknown: ") && root(&[]).ends_with("kogge cannot find it"));
+}
+
+#[test]
+fn cron_job_is_rated_by_its_newest_job_with_a_result() {
+    let state = |status: Value, results: &[&str]| {
+        let metadata = json!({"name": "nightly", "namespace": "shop"});
+        let mut all = vec![json!({"apiVersion": "batch/v1", "kind": "CronJob",
+            "metadata": metadata, "status": status})];
+        for (hour, result) in results.iter().enumerate() {
+            let owner = json!({"controller": true, "kind": "CronJob", "name": "nightly"});
+            all.push(json!({"apiVersion": "batch/v1", "kind": "Job",
+                "metadata": {"name": format!("n-{}", 9 - hour), "namespace": "shop",
+                    "ownerReferences": [owner], "creationTimestamp": format!("2026-01-01T0{hour}:00:00Z")},
+                "status": {"conditions": [{"type": result, "status": "True", "message": "no"}]}}));
+        }
+        let judged = judge(&observed(&all), now());
+        let report = &judged.workloads.iter().find(|it| !it.is_transient).unwrap().report;
+        format!("{}: {}", report.state.text(), report.message)
+    };
+    assert_eq!(state(json!({}), &["Complete", "Failed", "Running"]), "unhealthy: Job n-8: no");
+    assert_eq!(state(json!({}), &["Failed", "Complete"]), "healthy: ");
+    assert_eq!(state(json!({}), &[]), "healthy: ");
+    let later = json!({"lastSuccessfulTime": "2026-01-01T11:00:00Z"});
+    assert_eq!(state(later, &["Failed"]), "healthy: ");
 }
 
 #[test]

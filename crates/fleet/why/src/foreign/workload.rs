@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_api::flux::{LiveHealth, LiveObject};
-use kogge_model::{ObjectKey, Part, object};
+use kogge_model::{ObjectKey, Part, json, object};
 use kogge_sync::{
     fault::{self, Fault},
     fields,
@@ -12,7 +12,7 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use super::{KINDS, messages::short};
+use super::{CRON_JOB, JOB, KINDS, messages::short};
 
 const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
 const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
@@ -45,6 +45,11 @@ pub struct Workload {
     pub(super) is_transient: bool,
     /// kogge has applied the workload.
     pub(super) is_own: bool,
+    /// The CronJob that has created this Job.
+    pub(super) cron_job: Option<ObjectKey>,
+    pub(super) created: Option<Timestamp>,
+    /// The end of a CronJob's last Job that has succeeded.
+    pub(super) last_success: Option<Timestamp>,
     found: Health,
     /// The rating without a fault of the pods.
     rating: LiveObject,
@@ -68,12 +73,17 @@ impl Workload {
             replicas: pods.map(|(_, desired)| desired),
             images: live::images(live).iter().take(MOST_IMAGES).map(|it| short(it)).collect(),
         };
-        let has_controller = fault::workload(live).is_some();
+        let controller = fault::workload(live);
+        let has_controller = controller.is_some();
+        let cron_job = controller.filter(|(kind, _)| *kind == CRON_JOB.name && JOB.matches(&key));
         let by_instance = fields::entries(live).any(|it| it.manager == KUSTOMIZATION_MANAGER);
         Self {
             marks: marks(live, &key, has_controller),
-            is_transient: has_controller && key.kind == "Job",
+            is_transient: has_controller && JOB.matches(&key),
             is_own: is_applied(live) || by_instance,
+            cron_job: cron_job.map(|(_, name)| CRON_JOB.key(&key.namespace, name)),
+            created: json::time(&live["metadata"]["creationTimestamp"]),
+            last_success: json::time(&live["status"]["lastSuccessfulTime"]),
             key,
             found,
             rating,

@@ -13,7 +13,8 @@ use kogge_client::{Client, through_hub};
 use kogge_model::{ObjectKey, Resource, names, object, text::first_lines};
 use kogge_sync::fault;
 use kogge_why::foreign::{
-    Contents, Explanation, Item, KINDS, Observed, POD, Place, WORKLOADS, explain, judge,
+    Application, CRON_JOB, Contents, Explanation, Families, Item, JOB, KINDS, Observed, POD, Place,
+    WORKLOADS, explain, judge,
 };
 use tokio::time::timeout;
 
@@ -85,7 +86,7 @@ impl<'a> Fleet<'a> {
         let mut own = judged.workloads.iter().filter(|it| it.key == key && it.is_own);
         let is_managed =
             |name: &str| self.places.iter().any(|it| it.name == name && !it.is_read_only);
-        if own.any(|it| !self.is_hub || is_managed(&it.report.name)) {
+        if own.any(|it| is_managed(&it.report.name)) {
             return Ok(None);
         }
         if let Some(mut found) = explain(&judged, &key, cluster, now) {
@@ -126,16 +127,24 @@ impl<'a> Fleet<'a> {
     async fn observe(&self, key: &ObjectKey, cluster: Option<&str>) -> Observed {
         let is_application = KINDS.iter().any(|it| it.matches(key));
         let mut observed = Observed { fleet: self.places.clone(), ..Observed::default() };
-        let tools = self.places.iter().filter_map(|place| {
-            let kinds = place.tools.iter().filter(|it| !is_application || it.kind == key.kind);
-            let lists: Vec<_> = kinds.map(|it| (it.clone(), String::new())).collect();
-            (!lists.is_empty()).then_some((place, lists))
-        });
-        observed.stored = self.read_all(tools.collect(), &key.namespace).await;
+        observed.stored = self.applications(key, !is_application).await;
+        let has_children = |it: &Application| it.key == *key && !it.children.is_empty();
+        if observed.applications().any(|(it, ..)| has_children(it)) {
+            observed.stored = self.applications(key, true).await;
+        }
+        let family = family(&observed, key, cluster);
+        let is_read = |kind: &&Kind| {
+            is_application || kind.matches(key) || **kind == JOB && CRON_JOB.matches(key)
+        };
         let mut needed = Vec::new();
         for place in &self.places {
-            let namespaces = namespaces(&observed, place, key, cluster);
-            let kinds = WORKLOADS.iter().filter(|it| is_application || it.matches(key));
+            let mut namespaces = namespaces(&family, place);
+            let is_destination = observed.applications().any(|(.., on)| on == Some(&place.name));
+            let is_wanted = cluster.is_none_or(|it| it == place.name);
+            if !is_application && is_wanted && (place.is_read_only || is_destination) {
+                namespaces.extend(Some(&*key.namespace).filter(|it| names::dns_label(it).is_ok()));
+            }
+            let kinds = WORKLOADS.iter().filter(is_read);
             let kinds: Vec<_> = kinds.chain([&POD]).map(Kind::resource).collect();
             let lists = namespaces.iter().flat_map(|namespace| {
                 kinds.iter().map(move |it| (it.clone(), (*namespace).to_owned()))
@@ -144,6 +153,20 @@ impl<'a> Fleet<'a> {
         }
         observed.running = self.read_all(needed, &key.namespace).await;
         observed
+    }
+
+    /// Reads the applications of all kinds, or only those of the key's kind.
+    async fn applications(
+        &self,
+        key: &ObjectKey,
+        all_kinds: bool,
+    ) -> BTreeMap<String, Arc<Contents>> {
+        let tools = self.places.iter().filter_map(|place| {
+            let kinds = place.tools.iter().filter(|it| all_kinds || it.kind == key.kind);
+            let lists: Vec<_> = kinds.map(|it| (it.clone(), String::new())).collect();
+            (!lists.is_empty()).then_some((place, lists))
+        });
+        self.read_all(tools.collect(), &key.namespace).await
     }
 
     async fn read_all(
@@ -196,29 +219,34 @@ async fn items(
     Ok(all.iter().map(Item::of).collect())
 }
 
-/// The namespaces of a cluster with the workloads of an object. An empty name stands for all.
-fn namespaces<'a>(
+/// The applications with this key and their descendants, each with the cluster on which it runs.
+fn family<'a>(
     observed: &'a Observed,
-    place: &Place,
-    key: &'a ObjectKey,
+    key: &ObjectKey,
     cluster: Option<&str>,
-) -> BTreeSet<&'a str> {
+) -> Vec<(&'a Application, &'a str)> {
     let is_wanted = |name: &str| cluster.is_none_or(|it| it == name);
-    let mut all = BTreeSet::new();
-    let mut is_destination = false;
-    for (application, stored_on, runs_on) in observed.applications() {
-        let is_here = runs_on == Some(&place.name);
-        is_destination |= is_here;
-        if is_here && application.key == *key && (is_wanted(stored_on) || is_wanted(&place.name)) {
-            if !application.has_inventory {
-                return [""].into();
-            }
-            all.extend(application.workloads.keys().map(|it| it.namespace.as_str()));
+    let all: Vec<_> = observed.applications().collect();
+    let families = Families::of(observed);
+    let mut positions = BTreeSet::new();
+    for (position, (application, stored_on, runs_on)) in all.iter().enumerate() {
+        if application.key == *key && (is_wanted(stored_on) || runs_on.is_some_and(is_wanted)) {
+            positions.insert(position);
+            positions.extend(families.descendants(position));
         }
     }
-    let is_workload = WORKLOADS.iter().any(|it| it.matches(key));
-    if is_workload && is_wanted(&place.name) && (place.is_read_only || is_destination) {
-        all.insert(&key.namespace);
+    let members = positions.into_iter().map(|it| all[it]);
+    members.filter_map(|(application, _, runs_on)| Some((&**application, runs_on?))).collect()
+}
+
+/// The namespaces of a cluster with the workloads of a family. An empty name stands for all.
+fn namespaces<'a>(family: &[(&'a Application, &str)], place: &Place) -> BTreeSet<&'a str> {
+    let mut all = BTreeSet::new();
+    for (application, _) in family.iter().filter(|(_, runs_on)| *runs_on == place.name) {
+        if !application.has_inventory {
+            return [""].into();
+        }
+        all.extend(application.workloads.keys().map(|it| it.namespace.as_str()));
     }
     // The namespaces of a status become parts of paths.
     all.retain(|it| names::dns_label(it).is_ok());

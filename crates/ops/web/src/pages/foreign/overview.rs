@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use kogge_model::text::count;
 use kogge_why::{
     State,
-    foreign::{JudgedWorkload, Run, Tool},
+    foreign::{JudgedWorkload, Run},
 };
 use maud::{Markup, html};
 
@@ -76,8 +76,10 @@ fn of_application(
 
 fn live(run: &Run) -> Markup {
     let status = match run.live.state {
-        _ if run.runs_on.is_none() => Status::new(Tone::Idle, "not judged"),
-        State::Applied => Status::new(Tone::Idle, "no workload to judge"),
+        State::Applied if !run.is_inherited => Status::new(Tone::Idle, "no workload to judge"),
+        state if state == State::Applied || run.runs_on.is_none() => {
+            Status::new(Tone::Idle, "not judged")
+        }
         state => state.into(),
     };
     html! { (status) (message(&run.live.message)) }
@@ -109,8 +111,7 @@ fn tree(subject: &Subject<'_>, run: &Run, pods: &[Arc<Pod>]) -> Branch {
     let all = &subject.foreign.judged.workloads;
     let mut own: Vec<_> = run.workloads.iter().map(|it| &all[*it]).collect();
     own.sort_by_key(|it| Tone::from(it.report.state).rank());
-    let mut others = Vec::from_iter(&run.application.others);
-    others.sort_by_key(|it| Tool::of(it).is_none());
+    let others: Vec<_> = run.application.children.keys().chain(&run.application.others).collect();
     let omitted = others.len().saturating_sub(MAX_OBJECTS) + run.application.omitted_others;
     let children = html! {
         @for it in own.iter().take(MAX_WORKLOADS) { (branch(it, pods)) }

@@ -31,6 +31,8 @@ use crate::{
 const MOST_CLUSTERS: usize = 60;
 const MOST_NAMED: usize = 4;
 
+const NOT_READY: &str = "the cluster is not ready";
+
 /// The clusters whose workloads a page needs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
@@ -46,7 +48,7 @@ pub struct Foreign {
     read_only: BTreeSet<String>,
     /// The clusters whose first lists have yet to arrive.
     loading: BTreeSet<String>,
-    /// The clusters that are not ready, or that the user may not reach. Other banners and pages show that.
+    /// The clusters that are not ready or that were not asked, by the reason.
     absent: BTreeMap<&'static str, BTreeSet<String>>,
     /// The kinds that a cluster that is ready has not sent, and the first reason.
     failed: BTreeMap<String, (Vec<String>, String)>,
@@ -88,23 +90,27 @@ impl Foreign {
         all: Vec<Wanted>,
     ) -> Result<BTreeMap<String, Arc<Contents>>> {
         let rights = visit.rights("").await?;
+        let is_down = |name: &str| observed.fleet.iter().any(|it| it.name == name && !it.is_ready);
         let mut wanted = Vec::new();
         for (name, kinds) in all {
             let why = if !rights.allow("get", &CLUSTER.resource(), &format!("{name}/proxy")) {
                 "your roles do not allow clusters/proxy"
             } else if wanted.len() >= MOST_CLUSTERS {
-                "a page reads only so many clusters. Choose them with the filter"
+                "a page reads only so many clusters. Choose them with the filter of a list"
             } else {
                 wanted.push((name, kinds));
                 continue;
             };
-            self.absent.entry(why).or_default().insert(name);
+            self.absent
+                .entry(if is_down(&name) { NOT_READY } else { why })
+                .or_default()
+                .insert(name);
         }
         let mut found = BTreeMap::new();
         let answers = read(visit, &wanted).await?;
         for ((name, _), contents) in wanted.into_iter().zip(answers) {
-            if observed.fleet.iter().any(|it| it.name == name && !it.is_ready) {
-                self.absent.entry("the cluster is not ready").or_default().insert(name.clone());
+            if is_down(&name) {
+                self.absent.entry(NOT_READY).or_default().insert(name.clone());
             } else if let Some(contents) = &contents {
                 for (kind, why) in &contents.unread {
                     let first = || (Vec::new(), why.clone());
@@ -126,6 +132,12 @@ impl Foreign {
         })
     }
 
+    /// The number of ready clusters that were not asked, and a sentence, for each reason.
+    pub fn skipped(&self) -> impl Iterator<Item = (usize, String)> {
+        let ready = self.absent.iter().filter(|(why, _)| **why != NOT_READY);
+        ready.map(|(why, clusters)| (clusters.len(), absence(clusters, why)))
+    }
+
     /// `None` once all clusters have answered.
     pub fn progress(&self) -> Option<Status> {
         let clusters = count(self.loading.len(), "cluster");
@@ -135,9 +147,7 @@ impl Foreign {
 
     /// The reasons why a page may lack rows.
     pub fn notices(&self) -> Vec<Status> {
-        let absent = self.absent.iter().map(|(why, clusters)| {
-            format!("Nothing current is known about {}: {why}.", list(clusters, MOST_NAMED))
-        });
+        let absent = self.absent.iter().map(|(why, clusters)| absence(clusters, why));
         let failures = self.failures().map(|(_, text)| text);
         let failures = kogge_model::text::first_lines(failures, MOST_NAMED);
         let warnings = absent.chain(failures).map(|it| Status::new(Tone::Warn, it));
@@ -188,6 +198,10 @@ impl Foreign {
     }
 }
 
+fn absence(clusters: &BTreeSet<String>, why: &str) -> String {
+    format!("Nothing current is known about {}: {why}.", list(clusters, MOST_NAMED))
+}
+
 /// The worse of the tool's verdict and kogge's.
 pub fn status(run: &Run) -> Status {
     let is_idle = run.is_suspended() || run.is_unjudged();
@@ -222,6 +236,15 @@ pub fn short_revisions(revisions: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ready_cluster_that_was_not_read_has_a_banner() {
+        let absent = [(NOT_READY, "eu"), ("no right", "us")];
+        let absent = absent.map(|(why, name)| (why, [name.to_owned()].into())).into();
+        let foreign = Foreign { absent, ..Foreign::default() };
+        let details: Vec<_> = crate::rows::alarms::unread(&foreign).map(|it| it.detail).collect();
+        assert_eq!(details, ["Nothing current is known about us: no right."]);
+    }
 
     #[test]
     fn commits_are_short_and_versions_stay() {

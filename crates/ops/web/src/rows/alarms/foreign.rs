@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_api::kind::CLUSTER;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text::count};
 use kogge_why::{
     State,
-    foreign::{Application, JudgedWorkload, Run},
+    foreign::{Application, JudgedWorkload, Outcome, Run},
 };
 
 use super::{
@@ -39,10 +39,14 @@ pub fn add_foreign(
 
 /// A warning for each cluster that may have failures which the user cannot see.
 pub fn unread(foreign: &Foreign) -> impl Iterator<Item = Alarm> {
-    foreign.failures().map(|(cluster, text)| {
+    let skipped = foreign.skipped().map(|(clusters, text)| {
+        let title = format!("The workloads of {} were not read", count(clusters, "cluster"));
+        Alarm::new(Rank::Warning, None, title, text)
+    });
+    skipped.chain(foreign.failures().map(|(cluster, text)| {
         let title = format!("Some objects of {cluster} cannot be read");
         Alarm::new(Rank::Warning, Some(CLUSTER.key("", cluster)), title, text)
-    })
+    }))
 }
 
 fn of_application(
@@ -51,8 +55,11 @@ fn of_application(
     runs: &[&Run],
     now: Timestamp,
 ) -> Option<Alarm> {
-    let failing: Vec<_> = runs.iter().filter(|it| it.overall.state == State::Unhealthy).collect();
-    let with_pods = failing.iter().find(|it| it.live.state == State::Unhealthy);
+    // A child application that fails has an alarm of its own.
+    let has_pods = |run: &Run| run.live.state == State::Unhealthy && !run.is_inherited;
+    let fails = |run: &Run| has_pods(run) || run.status.outcome == Outcome::Failed;
+    let failing: Vec<_> = runs.iter().filter(|it| fails(it)).collect();
+    let with_pods = failing.iter().find(|it| has_pods(it));
     let worst = with_pods.or(failing.first())?;
     let mut copies = BTreeMap::<_, Vec<_>>::new();
     for workload in runs.iter().flat_map(|it| &it.workloads) {

@@ -13,14 +13,14 @@ mod viewed;
 
 use std::io::Write;
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use kogge_api::{Kind, kind::CLUSTER};
 use kogge_client::{Client, Fault};
-use kogge_model::{Resource, object, well_known::CLUSTER_LABEL};
+use kogge_model::{Resource, command, object, well_known::CLUSTER_LABEL};
 use kogge_owners::owner::is_owner;
 use kogge_why::{
     Explanation, explain, explain_owner,
-    foreign::{Explanation as Explained, KINDS, Place},
+    foreign::{Explanation as Explained, POD, Place},
     text,
 };
 
@@ -86,17 +86,17 @@ A node has object, summary, cluster, and:
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let (kind, name) = kinds::split(&args.object, args.name.as_deref())?;
-    let client = match foreign::kind_of(None, kind) {
-        Some(_) => args.target.any_client().await?,
-        None => args.target.client().await?,
-    };
-    let namespace = &args.target.namespace(args.namespace.as_deref());
+    let own = args.target.of_kubectl(false)?;
+    let target = own.as_ref().unwrap_or(&args.target);
+    let client = target.any_client().await?;
+    let namespace = &target.namespace(args.namespace.as_deref());
     let resource = resource_named(&client, kind).await?;
     let wanted = Wanted { kind, name, namespace };
     let foreign_kind = foreign::kind_of(resource.as_ref(), kind);
-    if let Some(kind) = foreign_kind
-        && let Some(found) = on_plain_cluster(args, &client, kind, wanted).await?
-    {
+    let clusters = kinds::served(&client, CLUSTER).await;
+    if clusters.is_err_and(|it| matches!(it.fault, Fault::NoSuchKind { .. })) {
+        let found =
+            on_plain_cluster(target, &client.read_only(), resource.as_ref(), wanted).await?;
         return args.output.write(&found, &found.text(), out);
     }
     if resource.as_ref().is_some_and(|it| it.group.is_empty() && it.kind == "Node") {
@@ -136,28 +136,40 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
 }
 
-/// Returns `None` if the server is a hub, or lacks the workload.
+/// Explains an object of a server that is no hub.
 async fn on_plain_cluster(
-    args: &Args,
+    target: &Target,
     client: &Client,
-    kind: Kind,
+    resource: Option<&Resource>,
     wanted: Wanted<'_>,
-) -> anyhow::Result<Option<Explained>> {
-    match kinds::served(client, CLUSTER).await {
-        Err(error) if matches!(error.fault, Fault::NoSuchKind { .. }) => {}
-        _ => return Ok(None),
-    }
-    let served = client.discover().await?;
-    let name = args.target.context_name()?;
-    let place = Place::alone(&name, &args.target.server()?, &served);
-    let found = Fleet::alone(&client.read_only(), place).explain(kind, wanted).await?;
-    if found.is_none() && KINDS.contains(&kind) {
+) -> anyhow::Result<Explained> {
+    let cluster = target.context_name()?;
+    let Wanted { kind: given, name, namespace } = wanted;
+    let Some(kind) = foreign::kind_of(resource, given) else {
+        if resource.is_none() {
+            let hint = kinds::suggestion(client, given).await;
+            bail!("cluster {cluster} serves no kind named {given}{hint}");
+        }
         bail!(
-            "cluster {name} has no {} that you can read",
-            kind.key(wanted.namespace, wanted.name)
+            "context {cluster} is no hub, so kogge explains only its workloads, their pods, and the \
+             applications of Argo CD and Flux; select a hub with --context"
         );
+    };
+    let place = Place::alone(&cluster, &target.server()?, &client.discover().await?);
+    if let Some(found) = Fleet::alone(client, place).explain(kind, wanted).await? {
+        return Ok(found);
     }
-    Ok(found)
+    let key = kind.key(namespace, name);
+    let Some(resource) = resource else { bail!("cluster {cluster} has no {key}") };
+    if kinds::find(client, resource, namespace, name).await?.is_none() {
+        let hint = kinds::similar_object(client, resource, namespace, name).await;
+        bail!("cluster {cluster} has no {key}{hint}");
+    }
+    ensure!(kind == POD, "could not list the {} of cluster {cluster}", kind.plural);
+    bail!(
+        "{key} belongs to no workload that kogge can judge; see its state with: {}",
+        command!("kubectl --context {} describe {}", cluster, key)
+    )
 }
 
 /// Returns `None` if the hub has the object itself, or if no cluster has it.

@@ -60,6 +60,9 @@ fn fleet() -> Rig {
     }
     eu.apply(application("search", "ap", "index"));
     eu.apply(application("legacy", "elsewhere", "web"));
+    let mut root = application("root", "in-cluster", "");
+    root["status"]["resources"] = json!([{"group": "argoproj.io", "kind": "Application", "namespace": "argocd", "name": "shop"}]);
+    us.apply(root);
     ap.apply(deployment("index", "4"));
     ap.apply(deployment("by-hand", "7"));
     us.apply(definition("kustomize.toolkit.fluxcd.io", "v1beta2", "Kustomization"));
@@ -95,6 +98,7 @@ fn why_names_the_commit_the_verdict_and_the_cause() {
     has(&hub.why("application/shop", "argocd"), &["unhealthy on 1 of 2", COMMIT, CRASH, green]);
     has(&hub.why("app/shop.eu", "argocd"), &["is healthy on 1 of 1"]);
     has(&hub.why("app/search", "argocd"), &["is healthy", "the Application is on cluster eu"]);
+    has(&hub.why("app/root", "argocd"), &["is unhealthy", "Application argocd/shop", CRASH]);
     has(&hub.why("app/legacy", "argocd"), &["is not judged", "outside the fleet"]);
     has(&hub.why("ks/infra", "default"), &["is unhealthy", "(BuildFailed): <no base>"]);
     has(&hub.why("deploy/by-hand", "default"), &["is healthy on 1 of 1", "by no application"]);
@@ -104,6 +108,11 @@ fn why_names_the_commit_the_verdict_and_the_cause() {
     }
     has(&rig.cluster("us").why("application/shop", "argocd"), &[COMMIT, CRASH, green]);
     rig.cluster("us").kogge("why hr/none").fails("has no helmrelease");
+    rig.cluster("ap").apply(
+        "{apiVersion: v1, kind: Pod, metadata: {name: lonely, namespace: default},
+          spec: {containers: [{name: app, image: app}]}}",
+    );
+    rig.cluster("ap").kogge("why pod/lonely").fails("belongs to no workload");
     hub.kogge("why application/shop").fails("add -n argocd");
     hub.kogge("why application/none -n argocd").fails("no cluster that could be read has");
 
@@ -133,7 +142,9 @@ fn pages_have_one_row_for_many_installations_and_follow_their_pods() {
     assert_eq!(start.matches("notice alarm").count(), 2, "{start}");
     let list = page("/ui/applications?q=argo", "unhealthy on 1 of 2 clusters");
     has(&list, &["Argo CD: Synced, Healthy", "53e28ff", "outside the fleet"]);
-    assert_eq!(list.matches("run by Argo CD").count(), 3, "{list}");
+    assert_eq!(list.matches("run by Argo CD").count(), 4, "{list}");
+    assert_eq!(list.matches(r#"class="narrow""#).count(), 4, "{list}");
+    assert!(list.find(">us</th>").unwrap() < list.find(">outside the fleet</th>").unwrap());
     let shop = page(SHOP, "ReplicaSet");
     has(&shop, &[CRASH, "Synced, Healthy", "https://git.example.com/shop.git, prod"]);
     assert!(!shop.contains("/ui/actions/"), "{shop}");

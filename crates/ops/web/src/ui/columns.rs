@@ -6,6 +6,7 @@ use std::{
 };
 
 use kogge_model::text::count;
+use kogge_why::foreign::OUTSIDE;
 use maud::{Markup, Render, html};
 
 use super::{Paged, form};
@@ -73,7 +74,9 @@ impl Columns {
         // While all columns fit, each keeps its place.
         let is_paged = members.len() > MAX_COLUMNS;
         let rank = |names: &[&str]| names.iter().map(|it| ranks[it]).min().filter(|_| is_paged);
-        members.sort_by_cached_key(|(title, names)| (rank(names), natural(title)));
+        members.sort_by_cached_key(|(title, names)| {
+            (*names == [OUTSIDE], rank(names), natural(title))
+        });
         let column = |(title, names): (&str, Vec<&str>)| Column {
             title: if title == NO_VALUE { format!("no {label}") } else { title.to_owned() },
             clusters: names.into_iter().map(str::to_owned).collect(),

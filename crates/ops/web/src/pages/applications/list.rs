@@ -113,7 +113,7 @@ fn table(applications: &[Line], columns: &[Column]) -> Markup {
                     a href=(it.link()) { (it.key.name) }
                     small { (it.key.kind) " in " (it.key.namespace) }
                     @if let Some(tool) = it.tool { small { "run by " (tool.text()) } }
-                    @else if let Some(change) = &it.remark { span.narrow { (change) } }
+                    @if let Some(remark) = &it.remark { span.narrow { (remark) } }
                 }
                 td.wrap { (parts::health(&it.status, it.remark.as_ref())) }
                 @for column in columns {

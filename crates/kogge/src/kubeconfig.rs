@@ -97,14 +97,16 @@ pub struct Target {
 impl Target {
     /// Returns a client of the hub. Reads the same files as kubectl, and that of `kogge up`.
     pub async fn client(&self) -> anyhow::Result<kogge_client::Client> {
+        let client = self.load()?.client(self.context.as_deref()).await?;
         self.record(false)?;
-        Ok(self.load()?.client(self.context.as_deref()).await?)
+        Ok(client)
     }
 
     /// Like [`Self::client`], for a command that also works on a single cluster.
     pub async fn any_client(&self) -> anyhow::Result<kogge_client::Client> {
+        let client = self.load()?.client(self.context.as_deref()).await?;
         self.record(true)?;
-        Ok(self.load()?.client(self.context.as_deref()).await?)
+        Ok(client)
     }
 
     /// Returns the flag's namespace, or that of the context, as kubectl does.
@@ -113,7 +115,8 @@ impl Target {
         flag.or_else(of_context).unwrap_or("default").to_owned()
     }
 
-    fn record(&self, may_be_cluster: bool) -> anyhow::Result<()> {
+    /// Lets [`advice`] ask the server. Call it after the sign-in, so that a failed plugin runs only once.
+    pub fn record(&self, may_be_cluster: bool) -> anyhow::Result<()> {
         advice::record(self.load()?, self.context.as_deref(), may_be_cluster);
         Ok(())
     }
@@ -138,9 +141,8 @@ impl Target {
         Ok(access)
     }
 
-    /// Like [`Self::access`], for a command that also works on a single cluster.
+    /// Like [`Self::access`], without [`Self::record`].
     pub fn any_access(&self) -> anyhow::Result<Access> {
-        self.record(true)?;
         Ok(Access::read(self.load()?, self.context.as_deref())?)
     }
 

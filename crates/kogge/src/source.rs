@@ -1,6 +1,10 @@
 //! Opens the fleet for a command that only reads it: a hub, or plain contexts of the kubeconfig.
 
-use std::time::Duration;
+use std::{
+    io::{IsTerminal as _, stdin},
+    pin::pin,
+    time::Duration,
+};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use futures::future::join_all;
@@ -69,9 +73,10 @@ impl Flags {
             return plain(target, &self.patterns, None, names);
         }
         let access = target.any_access()?;
-        let client = access.client().await?;
         let name = target.load()?.context(target.context.as_deref())?;
         let failed = || format!("could not use context {name}");
+        let client = sign_in(&access, timeout).await.with_context(failed)?;
+        target.record(true)?;
         if access.cluster.is_some() || is_hub(&client, timeout).await.with_context(failed)? {
             let namespace = access.namespace.clone();
             return Ok(Opened {
@@ -98,6 +103,20 @@ fn plain(
         selection.contexts().with_context(|| format!("could not use kubeconfig {loaded}"))?;
     let namespace = if let [only] = contexts.all() { only.namespace.clone() } else { None };
     Ok(Opened { source: FleetSource::Contexts(contexts), access: None, namespace })
+}
+
+/// A person at a terminal may need longer to sign in, so only a shortened limit ends the wait there.
+async fn sign_in(access: &Access, limit: Duration) -> anyhow::Result<Client> {
+    let mut client = pin!(access.client());
+    if let Ok(outcome) = tokio::time::timeout(limit, &mut client).await {
+        return Ok(outcome?);
+    }
+    ensure!(
+        stdin().is_terminal() && limit >= TIMEOUT,
+        "its credential plugin did not end within {limit:?}; sign in with kubectl first"
+    );
+    eprintln!("Still waiting for the context's credential plugin.");
+    Ok(client.await?)
 }
 
 /// A server that hides its version counts as a hub, whose requests then name the missing right.

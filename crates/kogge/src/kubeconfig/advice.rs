@@ -20,7 +20,7 @@ pub async fn after(error: &str) -> Option<String> {
     let (kubeconfig, context, may_be_cluster) = USED.get()?;
     let context = kubeconfig.context(context.as_deref()).ok()?;
     let server = kubeconfig.server(Some(context)).ok()?;
-    let client = kubeconfig.client(Some(context)).await.ok()?;
+    let client = timeout(TIMEOUT, kubeconfig.client(Some(context))).await.ok()?.ok()?;
     // The user's part of the address may be a password.
     let server = server.rsplit_once('@').map_or(&*server, |(_, host)| host);
     let used = format!(

@@ -90,7 +90,7 @@ fn contexts_that_fail_are_named_and_the_others_go_on() {
             "credential plugin false failed",
             "its credential plugin did not end within 5s",
             "slow: hanging",
-            "Not read: down, expired, hanging.",
+            "Not read: down, expired, hanging. Left out: fleet, twin.",
             "Context fleet is a hub",
             &format!("Context twin is left out: it is the cluster of {ARN}"),
         ],
@@ -101,6 +101,7 @@ fn contexts_that_fail_are_named_and_the_others_go_on() {
     has(&laptop.kogge("upgrade plan --contexts arn:*,down"), 3, &[ARN, "down: Reading failed"]);
     has(&laptop.kogge(&format!("{rule} --context narrow")), 4, &["You may not list", "With -n"]);
     has(&laptop.kogge(&format!("{rule} --context narrow -n shop")), 0, &["Deployment shop/web"]);
+    has(&laptop.kogge("why deploy/web -n shop --context twin"), 0, &["is healthy"]);
 
     for (line, error) in [
         ("check --contexts prod-*", "did you mean '*prod-*'?"),
@@ -110,6 +111,10 @@ fn contexts_that_fail_are_named_and_the_others_go_on() {
         ("check --contexts arn:* --rule cluster-not-ready", "does not apply to plain contexts"),
         ("check --contexts arn:* --rule image-latest -n shpo", "no context has the namespace"),
         ("upgrade plan --contexts arn:* --wave-size 2", "do not apply to plain contexts"),
+        ("check --context down", "could not use context down"),
+        ("check --context hanging --timeout 1s", "credential plugin did not end within 1s"),
+        ("why deploy/wbe -n shop --context twin", "cluster twin has no deployment.apps/wbe"),
+        ("why configmap/a --context twin", "context twin is no hub"),
     ] {
         has(&laptop.kogge(line), 1, &[error]);
     }

@@ -5,7 +5,11 @@
 use std::{sync::LazyLock, thread::available_parallelism, time::Duration};
 
 use bytes::Bytes;
-use kogge_api::{Kind, kind};
+use kogge_api::{
+    Kind,
+    fleet::{HUB_DECIDES, OUTSIDE_ROLE, way_into_role},
+    kind,
+};
 use kogge_checks::{Packed, Unread, kinds};
 use kogge_client::{Client, encode};
 use kogge_model::{Resource, text, well_known::CLUSTER_LABEL};
@@ -64,6 +68,9 @@ pub enum Failure {
     NoProxy,
     #[error("the cluster denies the request")]
     DeniedByCluster,
+    /// The field is the way to add the kind.
+    #[error("{OUTSIDE_ROLE} the kind")]
+    OutsideRole(&'static str),
     #[error("the cluster has no metrics API")]
     NoMetrics,
     #[error("no answer within {0:?}")]
@@ -91,7 +98,12 @@ impl Failure {
     pub(crate) fn unread_all(&self, kinds: &[Kind]) -> Unread {
         let resources = text::list(kinds.iter().map(Kind::qualified_plural), 4);
         let ask = ASK;
+        let way;
         let (reason, fix) = match self {
+            Self::OutsideRole(it) => {
+                way = format!("{it}.");
+                (format!("On the cluster, {OUTSIDE_ROLE} {resources}."), way.as_str())
+            }
             Self::DeniedByHub => (format!("You may not list {resources} on the hub."), ask),
             Self::DeniedByCluster => (format!("You may not list {resources} on the cluster."), ask),
             Self::NoProxy => (
@@ -240,6 +252,10 @@ impl Listing<'_> {
         let message = status["message"].as_str().map_or(format!("HTTP status {code}"), Into::into);
         Err(match (code, self.source) {
             (403, Source::Cluster(_)) if message.contains("clusters/proxy") => Failure::NoProxy,
+            (403, Source::Cluster(_)) if message.contains(HUB_DECIDES) => Failure::DeniedByHub,
+            (403, Source::Cluster(_)) if message.contains(OUTSIDE_ROLE) => {
+                Failure::OutsideRole(way_into_role(self.kind.plural))
+            }
             (403, Source::Cluster(_)) if message.contains(self.kind.plural) => {
                 Failure::DeniedByCluster
             }

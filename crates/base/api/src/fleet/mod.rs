@@ -19,7 +19,10 @@ pub use selection::{has_property, property, select_clusters};
 
 pub(crate) use changes::changes_schema;
 pub(crate) use cluster::{affinity_schema, toleration_schema};
-pub use read_only::{read_only, read_only_condition};
+pub use read_only::{
+    HUB_DECIDES, OUTSIDE_ROLE, awaits_acceptance, is_read_only_token, read_only,
+    read_only_condition, way_into_role,
+};
 
 use crate::Row;
 

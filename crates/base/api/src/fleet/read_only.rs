@@ -3,10 +3,40 @@
 //! The cluster's side is its agent's flag, or the mark of its token. The condition `ReadOnly` reports it.
 //! The hub's side is `spec.access`. kogge writes to a cluster only if both sides allow it.
 
-use kogge_model::command;
+use kogge_model::{command, object::secret_data};
+use serde_json::Value;
 
-use super::{Cluster, SyncMode};
+use super::{Cluster, SyncMode, TOKEN_ACCESS, TOKEN_READ_ONLY};
 use crate::{Condition, Message, condition::READ_ONLY, find_condition, reason};
+
+/// The words of a denial by the hub, which decides who reads a read-only cluster.
+pub const HUB_DECIDES: &str = "on a read-only cluster, your roles on the hub decide";
+
+/// The words of a denial that no right of the user would lift.
+pub const OUTSIDE_ROLE: &str = "kogge's read-only role does not include";
+
+/// Returns the way to add a resource, such as `pods/log`, to the role on a read-only cluster.
+pub fn way_into_role(resource: &str) -> &'static str {
+    match resource {
+        "secrets" => {
+            "An admin can add them with kogge join --read-secrets, or the chart's readSecrets"
+        }
+        "pods/log" => "An admin can add them with kogge join --read-logs, or the chart's readLogs",
+        _ => "An admin of the cluster can bind a further role to kogge's ServiceAccount",
+    }
+}
+
+/// Whether the token in a cluster's Secret, or a join token, is marked as one that may not write.
+pub fn is_read_only_token(secret: &Value) -> bool {
+    secret_data(secret, TOKEN_ACCESS)
+        .is_some_and(|it| it.trim_ascii() == TOKEN_READ_ONLY.as_bytes())
+}
+
+/// Whether a cluster has given kogge the rights to write, and waits for an admin to accept its plan.
+pub fn awaits_acceptance(cluster: &Cluster) -> bool {
+    let reported = find_condition(&cluster.status.conditions, READ_ONLY);
+    reported.is_some_and(|it| it.reason == reason::CLUSTER_NOT_ACCEPTED)
+}
 
 /// The reason why kogge changes nothing on a cluster, with the next step that gives it the rights.
 /// `None` for a managed cluster.
@@ -38,7 +68,7 @@ fn explain(cluster: &Cluster, has_rights: bool) -> Option<(&'static str, Message
     let grant = match cluster.spec.sync_mode {
         SyncMode::Push => command!("kogge join {} --cluster-kubeconfig FILE --allow-writes", name),
         SyncMode::Pull => command!(
-            "helm upgrade kogge-agent \"$(kogge chart agent)\" -n kogge-system --reset-then-reuse-values --set readOnly=false"
+            "helm upgrade kogge-agent \"$(kogge chart agent)\" -n kogge-system --reset-then-reuse-values --set readOnly=false,readSecrets=false,readLogs=false"
         ),
     };
     if cluster.spec.is_read_only() {

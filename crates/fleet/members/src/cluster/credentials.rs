@@ -8,7 +8,7 @@ use std::fmt;
 
 use kogge_api::{
     LocalReference, Message,
-    fleet::{Cluster, TOKEN_ACCESS, TOKEN_READ_ONLY},
+    fleet::{Cluster, is_read_only_token},
     reason,
 };
 use kogge_client::{
@@ -167,7 +167,7 @@ pub fn access(
     };
     endpoint::check(cluster, &key, &secret)?;
     let line = |key| Some(String::from_utf8_lossy(&secret_data(&secret, key)?).trim().to_owned());
-    let is_read_only = cluster.spec.is_read_only() || is_marked_read_only(&secret);
+    let is_read_only = cluster.spec.is_read_only() || is_read_only_token(&secret);
     if let Some(token) = line("token") {
         return Ok(Access::Token(Credentials {
             server: cluster.spec.api_endpoint.clone(),
@@ -186,12 +186,6 @@ pub fn access(
     let text = String::from_utf8_lossy(&kubeconfig);
     from_kubeconfig(&text, &cluster.spec.api_endpoint, is_read_only)
         .map_err(|why| missing(reason::BAD_CREDENTIALS, format!("kubeconfig in {place}: {why}")))
-}
-
-/// Whether the credentials in a cluster's Secret have no right to write.
-pub(super) fn is_marked_read_only(secret: &Value) -> bool {
-    secret_data(secret, TOKEN_ACCESS)
-        .is_some_and(|it| it.trim_ascii() == TOKEN_READ_ONLY.as_bytes())
 }
 
 /// A Secret that has no record yet of the server that its credentials are for.

@@ -170,7 +170,7 @@ impl ClusterController {
             return Some(!state?.is_read_only);
         }
         let secret = self.hub.cache.value(&secret_key(cluster.spec.secret_ref.as_ref()?))?;
-        Some(!credentials::is_marked_read_only(&secret))
+        Some(!kogge_api::fleet::is_read_only_token(&secret))
     }
 
     fn left_on(&self, cluster: &str) -> Vec<Left> {

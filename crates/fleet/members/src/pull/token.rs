@@ -3,7 +3,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use kogge_api::fleet::{TOKEN_ACCESS, TOKEN_READ_ONLY};
+use kogge_api::fleet::is_read_only_token;
 use kogge_apiserver::{
     User,
     authn::{TokenAuthenticator, constant_time_eq},
@@ -64,7 +64,7 @@ impl Bootstrap {
             expires,
             cluster: text("cluster").filter(|it| !it.is_empty()),
             facts: facts.transpose().ok()?,
-            is_read_only: text(TOKEN_ACCESS).as_deref() == Some(TOKEN_READ_ONLY),
+            is_read_only: is_read_only_token(secret),
             used_by: used_by.map(str::to_owned),
             resource_version: object::text(secret, "/metadata/resourceVersion").to_owned(),
         })

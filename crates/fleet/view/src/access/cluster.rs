@@ -83,6 +83,8 @@ pub(super) struct Facts {
     pub is_relayed: bool,
     /// The reason why the cluster takes no writes, if there is one.
     pub read_only: Option<String>,
+    /// Users read with kogge's own account, since that may impersonate nobody.
+    pub lends_account: bool,
 }
 
 /// The cluster is reached with one client until this is dropped or replaced.
@@ -203,9 +205,10 @@ impl ClusterApi {
         let outgoing = Request::builder().method(request.method()).uri(target);
         let outgoing = outgoing.body(request.body().clone());
         let mut outgoing = outgoing.map_err(|it| Failure::bad_request(chain(&it)))?;
-        *outgoing.headers_mut() = if self.is_read_only() {
-            outgoing.headers_mut().clone_from(request.headers());
-            self.refuse_change(&outgoing)?;
+        outgoing.headers_mut().clone_from(request.headers());
+        self.refuse_change(&outgoing)?;
+        let lends_account = self.state.borrow().facts.lends_account;
+        *outgoing.headers_mut() = if lends_account {
             let is_withheld = |it: &str| self.rules.withholds(&self.name, it);
             read_only::authorize(&outgoing, user, self.rules.authorizer(), &is_withheld)?;
             headers::of_read(request.headers())
@@ -215,6 +218,9 @@ impl ClusterApi {
         let response = self.send(outgoing).await;
         self.log(user, target, &request, &response);
         let mut response = response?;
+        if response.status() == StatusCode::FORBIDDEN && lends_account {
+            return Err(read_only::outside_role(&self.name, target));
+        }
         let is_upgrade = response.status() == StatusCode::SWITCHING_PROTOCOLS;
         *response.headers_mut() = headers::of_response(response.headers(), is_upgrade);
         if !is_upgrade {
@@ -229,10 +235,6 @@ impl ClusterApi {
             }
         });
         Ok(response.map(|_| Body::empty()))
-    }
-
-    fn is_read_only(&self) -> bool {
-        self.state.borrow().facts.read_only.is_some()
     }
 
     fn refuse_change(&self, request: &Request<Bytes>) -> Result<(), Failure> {

@@ -163,9 +163,12 @@ fn facts(cluster: &Cluster) -> Facts {
     let condition = |kind| find_condition(&cluster.status.conditions, kind);
     let unready = condition(condition::READY).filter(|it| it.status != ConditionStatus::True);
     let outage = unready.filter(|it| !MAY_ANSWER.contains(&it.reason.as_str()));
+    let read_only = fleet::read_only(cluster).map(|it| it.text);
     Facts {
         outage: outage.map(|it| it.message.clone()),
-        read_only: fleet::read_only(cluster).map(|it| it.text),
+        // With all rights, the account would show more than in either mode.
+        lends_account: read_only.is_some() && !fleet::awaits_acceptance(cluster),
+        read_only,
         is_relayed: condition(condition::CONNECTED)
             .is_some_and(|it| it.reason == reason::THROUGH_MEMBER),
     }

@@ -3,6 +3,7 @@
 //! kogge may impersonate nobody there. So the hub's own RBAC decides, and the agent's rights do the read.
 
 use http::{Method, Request, header};
+use kogge_api::fleet::{HUB_DECIDES, OUTSIDE_ROLE, way_into_role};
 use kogge_apiserver::{Options, RequestInfo, User, status::Failure};
 
 /// A GET of these subresources reaches into a container or a kubelet.
@@ -42,16 +43,28 @@ pub(super) fn authorize<B>(
     if allows(user, &info) {
         return Ok(());
     }
-    let subject = match (info.is_resource, info.subresource.as_str()) {
-        (false, _) => path.to_owned(),
-        (true, "") => info.resource,
-        (true, subresource) => format!("{}/{subresource}", info.resource),
-    };
+    let subject = subject(&info, path);
     let scope = info.namespace.map(|it| format!(" in namespace {it}")).unwrap_or_default();
     Err(Failure::forbidden(format!(
-        "User {:?} cannot {} {subject}{scope}: on a read-only cluster, your roles on the hub decide",
+        "User {:?} cannot {} {subject}{scope}: {HUB_DECIDES}",
         user.name, info.verb
     )))
+}
+
+/// Replaces a cluster's own denial, which names kogge's account and no way out.
+pub(super) fn outside_role(cluster: &str, target: &str) -> Failure {
+    let path = target.split('?').next().unwrap_or_default();
+    let subject = subject(&RequestInfo::parse(&Method::GET, path, false), path);
+    let way = way_into_role(&subject);
+    Failure::forbidden(format!("on cluster {cluster}, {OUTSIDE_ROLE} {subject}. {way}"))
+}
+
+fn subject(info: &RequestInfo, path: &str) -> String {
+    match (info.is_resource, info.subresource.as_str()) {
+        (false, _) => path.to_owned(),
+        (true, "") => info.resource.clone(),
+        (true, subresource) => format!("{}/{subresource}", info.resource),
+    }
 }
 
 #[cfg(test)]

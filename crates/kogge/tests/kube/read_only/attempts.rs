@@ -52,6 +52,7 @@ fn read(hub: &Api, Member { name, api, .. }: &Member) {
         // Findings and missing Secrets decide the exit code.
         let printed = hub.kogge(format!("{line} --cluster {name}"));
         assert!(printed.out.contains(name), "{printed:?}");
+        assert!(!printed.out.contains("Ask an admin for that right"), "{printed:?}");
     }
 }
 

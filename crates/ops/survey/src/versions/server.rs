@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use kogge_api::kind;
+use kogge_api::{
+    fleet::{HUB_DECIDES, OUTSIDE_ROLE, way_into_role},
+    kind,
+};
 use kogge_checks::{Object, Unread};
 use kogge_client::{Client, encode};
 use kogge_model::{Resource, json::text};
@@ -38,8 +41,15 @@ impl Server<'_> {
             Ok(Err(it)) if it.fault.to_string().contains("clusters/proxy") => {
                 Err(self.unread(&Failure::NoProxy))
             }
-            Ok(Err(_)) => {
-                let place = if matches!(self.source, Source::Hub) { "hub" } else { "cluster" };
+            Ok(Err(it)) if it.fault.to_string().contains(OUTSIDE_ROLE) => {
+                let reason = format!("On the cluster, {OUTSIDE_ROLE} the right to {right}.");
+                let fix = format!("{}.", way_into_role(right.trim_start_matches("list ")));
+                Err(Unread { reason, fix })
+            }
+            Ok(Err(it)) => {
+                let by_hub = matches!(self.source, Source::Hub)
+                    || it.fault.to_string().contains(HUB_DECIDES);
+                let place = if by_hub { "hub" } else { "cluster" };
                 let reason = format!("You may not {right} on the {place}.");
                 Err(Unread { reason, fix: ASK.to_owned() })
             }

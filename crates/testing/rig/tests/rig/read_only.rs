@@ -151,12 +151,12 @@ fn loss_of_read_only_clusters_neither_holds_nor_hides_a_failover() {
 #[test]
 fn roles_on_the_hub_decide_who_reads_and_nobody_writes() {
     let Some(mut rig) = Rig::up_or_skip(1) else { return };
-    rig.add_read_only("prod", false);
+    rig.add_read_only("prod", true);
     let hub = rig.hub();
     let prod = rig.cluster("prod");
     prod.apply(manifests::NAMESPACE.to_owned() + &manifests::deployment("web", 1));
     prod.shows("get deployment web -n shop", "1/1");
-    hub.shows(ACCESS, "ClusterNotAccepted");
+    hub.shows(ACCESS, "ClusterReadOnly");
     hub.apply(namespace("shop") + &binding("shop", "view", "kind: User, name: ann"));
     let ann = hub.as_user("ann");
     let pod = prod.get("pods -n shop -o jsonpath={.items[0].metadata.name}");
@@ -173,6 +173,11 @@ fn roles_on_the_hub_decide_who_reads_and_nobody_writes() {
     raw("shop/services").ok();
     raw("shop/secrets").fails("your roles on the hub decide");
     raw("default/services").fails("your roles on the hub decide");
+
+    rig.set_locked("prod", false);
+    hub.shows(ACCESS, "ClusterNotAccepted");
+    // kogge's account has all rights now, and must not be lent.
+    raw("shop/services").fails("cannot list");
 
     let way_out = "kogge approve cluster/prod";
     hub.kubectl(format!("exec {pod}.prod -n shop -- true")).fails(way_out);

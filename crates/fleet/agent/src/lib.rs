@@ -13,6 +13,7 @@
 
 use kogge_model::well_known::SLICE_MANAGER_LABEL;
 
+mod access;
 mod autoscaled;
 mod cached_link;
 mod capacity;
@@ -53,6 +54,7 @@ mod tracked_object;
 mod view;
 mod watches;
 
+pub use access::AccessTap;
 pub use cached_link::{CacheError, CachedLink};
 pub use config::Config;
 pub use gossip::{Announcement, GossipTap, announcement, version as parse_version};

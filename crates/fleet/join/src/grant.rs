@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use kogge_api::{
-    fleet::{Cluster, ClusterAccess, TOKEN_ACCESS, TOKEN_READ_ONLY},
+    fleet::{Cluster, ClusterAccess, is_read_only_token},
     read,
 };
 use kogge_client::{
     Client,
     command_error::{CommandError, Context as _, Result, refuse},
 };
-use kogge_model::{Resource, command, object, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{Resource, command, well_known::SYSTEM_NAMESPACE};
 use kogge_protocol::{IDENTITY_PATH, account::removal};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -29,7 +29,7 @@ pub enum Grant {
     /// widen its rights.
     Admin,
     /// The rights of cluster-admin, also on a read-only member. That stays read-only until an
-    /// approval.
+    /// approval, and so does a cluster that is no member yet.
     AllowWrites,
     ReadOnly(Role),
 }
@@ -64,8 +64,7 @@ pub async fn has_admin_token(hub: &Client, name: &str) -> Result<bool> {
         Err(error) if error.is_not_found() => Ok(false),
         found => {
             let secret = found.context("could not read the cluster's Secret on the hub")?;
-            Ok(object::secret_data(&secret, TOKEN_ACCESS)
-                .is_none_or(|it| it != TOKEN_READ_ONLY.as_bytes()))
+            Ok(!is_read_only_token(&secret))
         }
     }
 }
@@ -86,7 +85,8 @@ impl Join {
     /// Returns `spec.access` for the Cluster. Without it, the stored value stays.
     pub(super) async fn access(&self, hub: &Client) -> Result<Option<ClusterAccess>> {
         let name = &self.name;
-        let was_read_only = member(hub, name).await?.is_some_and(|it| it.spec.is_read_only());
+        let member = member(hub, name).await?;
+        let was_read_only = member.as_ref().is_some_and(|it| it.spec.is_read_only());
         if was_read_only && self.grant == Grant::Admin {
             let join = command!("kogge join {} --cluster-kubeconfig FILE", name);
             return refuse(format!(
@@ -95,7 +95,10 @@ impl Join {
                  --allow-writes"
             ));
         }
-        Ok((was_read_only || self.grant.is_read_only()).then_some(ClusterAccess::ReadOnly))
+        // A Federation lists a Cluster before it has an id.
+        let is_new = member.is_none_or(|it| it.spec.id.is_empty() && it.spec.secret_ref.is_none());
+        let needs_approval = was_read_only || is_new && self.grant == Grant::AllowWrites;
+        Ok((needs_approval || self.grant.is_read_only()).then_some(ClusterAccess::ReadOnly))
     }
 
     /// Returns the hub's account of the other mode, which this join deletes.

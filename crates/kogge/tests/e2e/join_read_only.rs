@@ -1,7 +1,7 @@
 //! The accounts of read-only joins, and the steps between read-only and managed.
 
 use kogge_testkit::{
-    Hub, Printed,
+    Hub, Printed, SOON, agent,
     manifests::{NAMESPACE, deployment, policy},
 };
 use serde_json::json;
@@ -12,6 +12,8 @@ use crate::{
 };
 
 const ACCESS: &str = "get cluster eu -o jsonpath={.spec.access}";
+const REASON: &str =
+    "get cluster eu -o jsonpath={.status.conditions[?(@.type=='ReadOnly')].reason}";
 
 fn join(hub: &Hub, member: &Member, flags: &str) -> Printed {
     hub.api.kogge(format!("join eu --cluster-kubeconfig {} {flags}", path(&member.api.kubeconfig)))
@@ -53,6 +55,17 @@ fn reading_hubs_leave_the_managing_one_alone() {
     let printed = second.api.kogge("unjoin eu").ok();
     member.api.kubectl(printed.trim().split_once("kubectl ").expect(&printed).1).ok();
     assert_eq!(accounts(&member), ["kogge"]);
+
+    let mut args = second.token(&["eu", "--read-only"]);
+    args.retain(|it| it != "--read-only");
+    args.push("--gossip-address=127.0.0.1:0".to_owned());
+    let mut unlocked = agent(&second.dir().join("agent"), &member.api.kubeconfig, &args);
+    second.api.shows(REASON, "ClusterNotAccepted");
+    let inventory = "configmap kogge-inventory -n kogge-system -o jsonpath={.metadata.uid}";
+    let before = member.api.get(inventory);
+    second.api.kogge("unjoin eu").ok();
+    assert!(unlocked.wait_exit(SOON).unwrap().is_some());
+    assert_eq!(member.api.get(inventory), before);
     manager.api.scale("deployment web -n shop", 2);
     member.api.shows("get deployment web -n shop", "2/2");
 }
@@ -84,6 +97,9 @@ fn mode_changes_only_on_request_and_leaves_one_account() {
     hub.api.kogge(["unjoin", "eu", "--cluster-kubeconfig", kubeconfig]).ok();
     assert_eq!(accounts(&member), [""; 0]);
     member.api.wait_gone("get namespace kogge-system");
+
+    assert!(join(&hub, &member, "--allow-writes").ok().contains("kogge approve cluster/eu"));
+    hub.api.shows(REASON, "ClusterNotAccepted");
 }
 
 #[test]

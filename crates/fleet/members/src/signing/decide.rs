@@ -220,6 +220,12 @@ fn registration(seen: &Observed, token: &Bootstrap) -> Result<Option<Effect>, St
             "cluster {name} is already a member; to admit its agent again, run on the hub: {run}",
             run = command!("kogge token create {}", name)
         )),
+        Some(it) if token.is_read_only && !agent.is_read_only && !it.spec.is_read_only() => {
+            Err(format!(
+                "the token is for a read-only cluster, but the hub manages {name}; start the agent \
+                 with --read-only"
+            ))
+        }
         Some(_) => Ok(None),
     }
 }

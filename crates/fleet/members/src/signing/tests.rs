@@ -119,6 +119,16 @@ fn token_or_agent_makes_a_new_or_listed_cluster_read_only() {
 }
 
 #[test]
+fn read_only_token_admits_no_agent_that_would_write() {
+    let mut seen = Observed { cluster: Some(member("1234", "Pull")), ..newcomer() };
+    seen.token = Some(token("eu", "1970-01-01T01:00:00Z"));
+    seen.token.as_mut().expect("a token").is_read_only = true;
+    denied(&seen, "start the agent with --read-only");
+    seen.request.introduction.is_read_only = true;
+    assert!(matches!(decide(&seen).last(), Some(Effect::Issue(..))));
+}
+
+#[test]
 fn token_without_a_name_cannot_take_the_labels_of_a_listed_cluster() {
     let mut seen = newcomer();
     let mut listed = member("", "Push");

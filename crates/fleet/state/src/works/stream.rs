@@ -86,6 +86,8 @@ impl Works {
     /// Makes the agent of a cluster open a new stream, since the gate has another answer for it.
     pub fn end_streams(&self, cluster: &str) {
         if let Some(works) = self.lock().clusters.get_mut(cluster) {
+            // An agent of 0.4 cannot read the stream of a read-only cluster, and would go on scaling.
+            works.notify(&Desired::Autoscalers(BTreeMap::new()));
             works.listeners.close();
         }
     }

@@ -30,7 +30,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use kogge_agent::{
-    CachedLink, Config, GossipTap, Namespaces,
+    AccessTap, CachedLink, Config, GossipTap, Namespaces,
     election::Leadership,
     identity::Identity,
     remote_link::{Dismissal, RemoteLink},
@@ -237,8 +237,9 @@ impl Running<'_> {
         let api_servers = args.standby.api_servers(cluster);
         let (_running, stopped) = watch::channel(());
         let client = cluster.client.clone();
+        let access = Arc::new(AccessTap::new(summary.clone()));
         let config =
-            Config { cluster: name.clone(), client, link: summary.clone(), now: clock::now };
+            Config { cluster: name.clone(), client, link: access.clone(), now: clock::now };
         let agent = identity.clone();
         let (lost, lost_clusters) = watch::channel(None);
         let namespaces = Namespaces::new(args.namespaces.clone());
@@ -256,12 +257,14 @@ impl Running<'_> {
             () = report_route(&proxy, &remote, &tap) => {}
             // A leader that may have been replaced would displace the tunnel of the new one.
             () = self.while_safe(|| remote.serve_tunnel(&cluster.client, own_secret)) => {}
-            () = Box::pin(self.while_safe(|| self.drive_provider())) => {}
+            () = Box::pin(self.while_safe(|| access.while_managed(|| self.drive_provider()))) => {}
             () = self.replaced(&remote) => return Err(anyhow!(REPLACED)),
             () = remember(dir, &remote) => {}
             dismissal = remote.dismissed() => {
                 cached.forget()?;
-                return leave(&name, &dismissal, &cluster.client, &namespaces, out).await;
+                let client = &cluster.client;
+                let client = if access.is_read_only() { client.read_only() } else { client.clone() };
+                return leave(&agent, &dismissal, &client, &namespaces, out).await;
             }
         }
         Ok(())
@@ -291,10 +294,10 @@ impl Running<'_> {
     }
 }
 
-/// Removes kogge's labels from the cluster, unless another agent serves it. The workloads keep
-/// running.
+/// Removes kogge's labels from the cluster, unless another agent or hub serves it. The workloads
+/// keep running.
 async fn leave(
-    name: &str,
+    Identity { name, hub_id, .. }: &Identity,
     Dismissal { why, has_left }: &Dismissal,
     member: &Client,
     namespaces: &Namespaces,
@@ -304,9 +307,10 @@ async fn leave(
         writeln!(out, "this agent is no longer needed: {why}")?;
         return Ok(());
     }
-    // A read-only agent has set no labels.
-    let released =
-        if member.is_read_only() { Ok(()) } else { unjoin::release(member, namespaces).await };
+    // The labels and the inventory may be those of a hub that manages the cluster.
+    let is_foreign = matches!(kogge_agent::owner(member).await, Ok(Some(it)) if it != *hub_id);
+    let has_labels = !member.is_read_only() && !is_foreign;
+    let released = if has_labels { unjoin::release(member, namespaces).await } else { Ok(()) };
     released.with_context(|| {
         format!("{name} has left the fleet ({why}), but kogge's labels could not be removed")
     })?;

@@ -107,6 +107,9 @@ impl Preview {
                 };
                 match rendered {
                     Ok(rendered) => {
+                        if let [None, Some(new)] = versions {
+                            self.new_releases.push((origin.clone(), new.clone()));
+                        }
                         both.iter_mut()
                             .zip(rendered)
                             .for_each(|(side, objects)| side.add(origin, objects));

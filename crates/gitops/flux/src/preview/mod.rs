@@ -58,7 +58,7 @@ use self::{
 
 pub use self::apply::apply;
 pub use self::commits::{Log, logs};
-pub use self::recovery::after_recovery;
+pub use self::recovery::{after_recovery, installed};
 
 /// A plan has a minute, and needs a part of it for its templates.
 const TIME: Duration = Duration::from_secs(40);
@@ -71,6 +71,8 @@ pub struct Preview {
     pub differences: Vec<Difference>,
     /// The HelmReleases that run for the fleet, each with its present and its planned objects.
     pub releases: Vec<(Value, [Objects; 2])>,
+    /// The new instances of HelmReleases. Helm upgrades a release of that name, if the cluster has one.
+    pub new_releases: Vec<(Origin, Value)>,
     /// The Jobs and Pods that Helm would run, once for each cluster.
     pub hooks: BTreeSet<(Origin, ObjectKey)>,
     pub obstacles: Vec<(Origin, Obstacle)>,

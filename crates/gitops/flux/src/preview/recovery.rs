@@ -14,16 +14,18 @@ use kogge_api::{
     flux::{Artifact, HelmRelease, Instance, Kustomization},
     kind::{HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
 };
+use kogge_client::Client;
 use kogge_flux_core::{
     artifacts::{git::Git, sources::pinned},
     context::{Context, Versions},
     destination::{Destination, inputs, sharing},
+    reader::Reader,
 };
 use kogge_flux_kustomizations::Obstacle;
 use kogge_flux_releases::source_of;
-use kogge_model::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_owners::lineage::inventory;
-use kogge_release::{Storage, Target, values};
+use kogge_release::{Storage, Stored, Target, values};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
@@ -157,13 +159,7 @@ impl Walk {
         self.wanted.extend(inventory(&stored));
         let release = with_defaults(instance)?;
         let to = Destination::open_to_read(&side.hub, (&release).into()).await;
-        let target = Target::wanted(&release);
-        let records = to
-            .client
-            .list(&Resource::secrets(), &target.storage, &target.selector())
-            .await
-            .map_err(|it| it.chain())?;
-        let installed = Storage::of(&records).map_err(|it| it.to_string())?.latest;
+        let installed = latest(&to.client, &release).await?;
         let read = inputs::read(&side.hub, instance, sharing::values_of(instance))
             .await
             .map_err(|it| it.message)?;
@@ -191,6 +187,29 @@ impl Walk {
         });
         Ok(())
     }
+}
+
+/// Helm's last record of a release on a cluster.
+async fn latest(cluster: &Reader, release: &HelmRelease) -> Result<Option<Stored>, String> {
+    let target = Target::wanted(release);
+    let records = cluster.list(&Resource::secrets(), &target.storage, &target.selector()).await;
+    Ok(Storage::of(&records.map_err(|it| it.chain())?).map_err(|it| it.to_string())?.latest)
+}
+
+/// The objects of the release that a new instance would upgrade, each with the namespace that it needs.
+pub async fn installed(cluster: Client, instance: Value) -> Result<Vec<Value>, String> {
+    let cluster = Reader::from(cluster);
+    let Some(stored) = latest(&cluster, &with_defaults(&instance)?).await? else {
+        return Ok(Vec::new());
+    };
+    let mut objects = stored.objects();
+    for it in objects.iter_mut().filter(|it| object::namespace(it).is_empty()) {
+        let key = ObjectKey::of(it);
+        if cluster.resource_of_kind(&key.group, &key.kind).await.is_ok_and(|it| it.namespaced) {
+            it["metadata"]["namespace"] = stored.namespace.as_str().into();
+        }
+    }
+    Ok(objects)
 }
 
 /// The version of a release's next chart, or its revision if only the archive has the version.

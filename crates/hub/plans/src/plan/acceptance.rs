@@ -19,12 +19,12 @@ use kogge_api::{
 };
 use kogge_client::{Client, Fault};
 use kogge_controllers::autoscaler::Coverage;
-use kogge_flux::preview::Preview;
+use kogge_flux::preview::{Origin, Preview, installed};
 use kogge_model::ObjectKey;
 use kogge_owners::{kinds::is_served, lineage::key_on};
 use kogge_plan::{Action, Change, Field, Plan, Remark, list};
 use kogge_state::kinds::cluster_key;
-use kogge_sync::ownership::is_applied;
+use kogge_sync::{marks::is_protected, ownership::is_applied};
 use kogge_view::CLUSTER_API_VERSION;
 use serde_json::{Value, json};
 use tokio::{
@@ -32,7 +32,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::{PlanError, live, reader::Reader};
+use super::{PlanError, charts, live, reader::Reader};
 use crate::sandbox::Sandbox;
 
 const CONCURRENCY: usize = 32;
@@ -86,11 +86,13 @@ impl Acceptance {
         keys.into_iter().map(|it| Change::new(Action::Create, it)).collect()
     }
 
-    /// Corrects the cluster's changes by its objects. `runtime` is that of the hub.
+    /// Corrects the cluster's changes by its objects. `runtime` is that of the hub, and `releases` are
+    /// the [new ones](Preview::new_releases).
     pub async fn compare(
         &self,
         reader: &Reader,
         runtime: &Handle,
+        releases: Vec<(Origin, Value)>,
         plan: &mut Plan,
     ) -> Result<(), PlanError> {
         let name = &self.cluster;
@@ -107,7 +109,7 @@ impl Acceptance {
         let works = reader.copy.hub.works.of_cluster(name);
         let removals = live::removals(reader, runtime, name, works).await;
         let mut found = search.await.map_err(io::Error::from)?;
-        let mut changes = Vec::new();
+        let mut changes = self.dropped_by_helm(reader, runtime, releases, &planned, plan).await?;
         let mut unknown: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for change in planned {
             match found.remove(&change.object) {
@@ -140,6 +142,47 @@ impl Acceptance {
         plan.add_cluster(name, changes);
         plan.warnings.extend(self.autoscalers(reader));
         Ok(())
+    }
+
+    /// Returns the deletions with which new instances would upgrade the releases that the cluster has.
+    async fn dropped_by_helm(
+        &self,
+        reader: &Reader,
+        runtime: &Handle,
+        releases: Vec<(Origin, Value)>,
+        planned: &[Change],
+        plan: &mut Plan,
+    ) -> Result<Vec<Change>, PlanError> {
+        // Without the cluster, a render may have a namespace for a kind that has none.
+        let is_planned = |key: &ObjectKey| {
+            planned.iter().map(|it| &it.object).any(|other| {
+                (&other.group, &other.kind, &other.name) == (&key.group, &key.kind, &key.name)
+                    && ["", other.namespace.as_str()].contains(&key.namespace.as_str())
+            })
+        };
+        let deadline = Instant::now() + SEARCH_TIME;
+        let mut deletions = Vec::new();
+        for (origin, instance) in releases.into_iter().filter(|(it, _)| it.cluster == self.cluster)
+        {
+            let client = reader.live.hub.apis.client(&self.cluster, None);
+            let search = runtime.spawn(timeout_at(deadline, installed(client, instance)));
+            let found = search.await.map_err(io::Error::from)?;
+            match found.unwrap_or_else(|_| Err("the cluster is too slow".to_owned())) {
+                _ if !reader.may("get", &origin.owner) => plan.incomplete = true,
+                Ok(objects) => {
+                    let dropped = objects.iter().filter(|it| !is_planned(&ObjectKey::of(it)));
+                    deletions.extend(dropped.filter(|it| !is_protected(it)).map(charts::deletion));
+                }
+                Err(why) => {
+                    let why = format!(
+                        "it may upgrade a release on {}, whose objects are unknown: {why}",
+                        self.cluster
+                    );
+                    plan.errors.push(Remark::new(&origin.owner, why));
+                }
+            }
+        }
+        Ok(deletions)
     }
 
     fn take_changes(&self, plan: &mut Plan) -> Vec<Change> {

@@ -140,9 +140,11 @@ fn change(Difference { origin, mut key, versions }: Difference) -> Change {
             Change { fields: fields(&key, &old, &new), ..Change::new(Action::Change, key) }
         }
         [None, _] => Change::new(Action::Create, key),
-        [Some(old), None] => {
-            let data = data::is_data(&data::marked(&old, || None));
-            Change { data, ..Change::new(Action::Delete, key) }
-        }
+        [Some(old), None] => Change { object: key, ..deletion(&old) },
     }
+}
+
+pub(super) fn deletion(manifest: &Value) -> Change {
+    let data = data::is_data(&data::marked(manifest, || None));
+    Change { data, ..Change::new(Action::Delete, ObjectKey::of(manifest)) }
 }

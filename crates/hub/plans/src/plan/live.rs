@@ -118,8 +118,12 @@ async fn read(
     let is_in_set = cluster
         .as_ref()
         .is_some_and(|it| it.metadata.labels.contains_key(kogge_api::services::CLUSTER_SET));
-    let client = match cluster.map(|it| it.spec.sync_mode) {
-        Some(SyncMode::Push) => api.client().await.map_err(|it| it.message)?,
+    let client = match cluster.map(|it| it.spec) {
+        // No user has rights there before the approval, whose plan needs the right to patch the Cluster.
+        Some(spec) if spec.is_read_only() => hub.apis.client(&name, None),
+        Some(spec) if spec.sync_mode == SyncMode::Push => {
+            api.client().await.map_err(|it| it.message)?
+        }
         _ => api.client_for(user),
     };
     match timeout(TIMEOUT, applied_objects(&client)).await {

@@ -182,9 +182,10 @@ async fn run(
         stages::add_old_secrets(&reader, &preview, &mut plan);
     }
     plan.hub.extend(accepted.iter().flat_map(|it| it.instances(&reader, &preview)));
+    let releases = std::mem::take(&mut preview.new_releases);
     charts::describe(&reader, preview, &mut plan);
     if let Some(accepted) = accepted {
-        accepted.compare(&reader, &runtime, &mut plan).await?;
+        accepted.compare(&reader, &runtime, releases, &mut plan).await?;
     }
     if !is_approval {
         remarks::add_waits(&reader, &mut plan);

@@ -29,7 +29,12 @@ fn nothing_writes_to_a_read_only_cluster_even_with_all_rights() {
         .ok();
     assert!(doctor.contains("the basic rights to read"), "{doctor}");
     attempts::all(&mut trial);
-    for member in trial.members() {
+    let hub = &trial.hub.api;
+    assert!(!hub.kogge("backup list").ok().contains("pushed"), "it can have no backup");
+    for member @ Member { name, .. } in trial.members() {
+        assert!(hub.kogge(format!("check --cluster {name}")).out.contains("--read-secrets"));
+        let pod = member.api.get("pods -n shop -l app=web -o jsonpath={.items[0].metadata.name}");
+        hub.kubectl(format!("logs -n shop {pod}.{name}")).fails("--read-logs");
         member.check_named_writes();
         // Any other refusal is a kind that the role lacks. An agent asks whether its cluster is a hub.
         let refused = member
@@ -59,6 +64,7 @@ fn nothing_writes_to_a_read_only_cluster_even_with_all_rights() {
 fn cluster_gets_the_objects_of_its_plan_only_after_the_approval() {
     let Some(mut trial) = Trial::or_skip() else { return };
     let _repository = trial.deploy();
+    let _chart = trial.install_chart();
     let hub = trial.hub.api.clone();
     hub.kogge("approve cluster/pushed").fails("--allow-writes");
     hub.kogge("approve cluster/pulled").fails("readOnly=false");
@@ -76,6 +82,8 @@ fn cluster_gets_the_objects_of_its_plan_only_after_the_approval() {
             "= take over deployment.apps/taken -n shop",
             "spec.replicas: 1 -> 2",
             "= take over configmap/settings -n shop",
+            "= take over configmap/app -n shop",
+            "- delete configmap/more -n shop",
             &format!("deployment.apps/web -n shop: it exists on {name} with another owner"),
             &format!("it will add and remove nodes of {name}"),
         ] {
@@ -90,6 +98,7 @@ fn cluster_gets_the_objects_of_its_plan_only_after_the_approval() {
         api.shows("get deployment taken -n shop -o jsonpath={.spec.replicas}", "2");
         api.shows("get configmap add-on -n shop -o name", "configmap/add-on");
         api.shows("get configmap settings -n shop -o jsonpath={.data.from}", "git");
+        api.wait_gone("get configmap more -n shop");
         assert_eq!(api.get("deployment web -n shop -o jsonpath={.spec.replicas}"), "1");
         assert!(member.other_writes().iter().any(|it| it.name == "late"), "the log shows a write");
     }

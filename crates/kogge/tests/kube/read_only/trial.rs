@@ -133,6 +133,34 @@ impl Trial {
         repository
     }
 
+    /// Installs a chart on both clusters with a value that the hub's HelmRelease lacks.
+    pub fn install_chart(&self) -> Repository {
+        let optional =
+            format!("{{{{ if .Values.more }}}}\n{}{{{{ end }}}}", settings("more", "helm"));
+        let repository = Repository::with(&[
+            ("chart/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}".to_owned()),
+            ("chart/templates/all.yaml", settings("app", "helm") + &optional),
+        ]);
+        let chart = repository.path().join("chart");
+        for Member { api, .. } in self.members() {
+            let [chart, kubeconfig] = [&chart, &api.kubeconfig].map(|it| path(it));
+            let flags = format!("-n shop --set more=true --kubeconfig {kubeconfig}");
+            self.shell.ok(&format!("helm install app {chart} {flags}"));
+        }
+        let hub = &self.hub.api;
+        hub.apply(
+            policy("HelmRelease", "app", "") + &repository.source("kogge-system", "app", "1h"),
+        );
+        hub.apply(
+            "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease,
+              metadata: {name: app, namespace: kogge-system},
+              spec: {interval: 1h, releaseName: app, targetNamespace: shop, storageNamespace: shop,
+                chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: app}}}}}",
+        );
+        hub.shows("get gitrepository app -n kogge-system", "True");
+        repository
+    }
+
     pub fn restart(&mut self) {
         self.hub.restart();
         self.restart_agent(&["agent", "--read-only"]);
@@ -161,7 +189,8 @@ impl Trial {
         self.pushed.user = format!("{ACCOUNTS}kogge");
         let roles = self.shell.ok(&template("readOnly=false -s templates/rbac.yaml"));
         self.pulled.api.kubectl_with("apply", roles).ok();
-        self.restart_agent(&["agent"]);
+        // A node provider would create the CRD of NodeGroups.
+        self.restart_agent(&["agent", "--node-provider=program", "--node-program=/bin/true"]);
         self.await_mode("ClusterNotAccepted");
         printed
     }

@@ -74,6 +74,12 @@ pub async fn plan(
         // A region may have only a hub or a member of etcd.
         let mut of_clusters = terms.clone();
         of_clusters.retain(|term| !hubs.has(term) || all.iter().any(|it| has_property(it, term)));
+        let mut named = of_clusters.iter().filter_map(|it| stored_cluster(&live.hub.cache, it));
+        if let Some(cluster) = named.find(|it| it.spec.is_read_only()) {
+            let name = &cluster.metadata.name;
+            let why = format!("cluster {name} is read-only, so nothing of the fleet would move");
+            return Err(PlanError::Invalid(why));
+        }
         let selected = select_clusters(&all, &of_clusters).map_err(PlanError::Invalid)?;
         if is_drain && let Some(why) = selected.iter().find_map(|it| drain_refusal(&it.metadata)) {
             return Err(PlanError::Invalid(why));

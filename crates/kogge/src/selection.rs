@@ -10,9 +10,13 @@ use kogge_api::{
     kind::CLUSTER,
 };
 use kogge_client::{Client, encode, kubeconfig_files::Access};
-use kogge_model::{Resource, object, text::suggestion};
+use kogge_model::{
+    Resource, object,
+    text::{self, suggestion},
+};
 use serde_json::Value;
 
+const MOST_NAMED: usize = 5;
 const CONCURRENCY: usize = 64;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -64,8 +68,8 @@ pub async fn select(hub: &Client, terms: &[String]) -> anyhow::Result<Vec<Cluste
     Ok(selected.into_iter().cloned().collect())
 }
 
-/// Leaves out the read-only clusters that a pattern or a label has selected. Fails for one that a term
-/// names, and if the terms select no other.
+/// Leaves out the read-only clusters that a pattern or a label has selected, with a warning. Fails for one
+/// that a term names, and if the terms select no other.
 pub fn managed(mut clusters: Vec<Cluster>, terms: &[String]) -> anyhow::Result<Vec<Cluster>> {
     let read_only: Vec<_> = clusters.extract_if(.., |it| it.spec.is_read_only()).collect();
     for cluster in &read_only {
@@ -76,6 +80,10 @@ pub fn managed(mut clusters: Vec<Cluster>, terms: &[String]) -> anyhow::Result<V
                 kogge_api::fleet::read_only(cluster).unwrap_or_default()
             );
         }
+    }
+    if !read_only.is_empty() {
+        let names = text::list(read_only.iter().map(|it| &it.metadata.name), MOST_NAMED);
+        eprintln!("warning: read-only clusters are left out: {names}");
     }
     Ok(clusters)
 }

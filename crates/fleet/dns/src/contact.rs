@@ -26,7 +26,8 @@ pub fn of(cluster: &Cluster, fleet: &[Arc<Cluster>], now: Timestamp) -> Contact 
     // After the first answer, the clusters that have yet to answer look like a lost majority.
     let is_steady = |other: &Arc<Cluster>| {
         let since = holds(other, condition::READY).and_then(|it| it.last_transition_time);
-        since.is_some_and(|it| now.duration_since(it) >= RECONNECT_TIME)
+        !other.spec.is_read_only()
+            && since.is_some_and(|it| now.duration_since(it) >= RECONNECT_TIME)
     };
     match holds(cluster, condition::FAILOVER_HELD) {
         Some(held) if held.reason == reason::HUB_CUT_OFF || !fleet.iter().any(is_steady) => {

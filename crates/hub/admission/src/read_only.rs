@@ -1,11 +1,9 @@
 //! Checks the changes of a Cluster's access, and the requests that a read-only cluster cannot follow.
 
 use kogge_api::{
-    condition::READ_ONLY,
-    find_condition,
     fleet::{self, Cluster, paused_namespaces},
     kind::CLUSTER,
-    reason::CLUSTER_NOT_ACCEPTED,
+    velero::{BACKUP_ROLE, RESTORE_ROLE},
 };
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
 use kogge_model::text::list;
@@ -36,10 +34,19 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
 fn refuse_objects(cluster: &Cluster, hub: &Context) -> Option<String> {
     let name = &cluster.metadata.name;
     let objects = hub.objects_on(name);
+    let has_grant = objects.iter().any(|it| [BACKUP_ROLE, RESTORE_ROLE].contains(&&*it.name));
+    let grants = if has_grant {
+        format!(
+            "; the ClusterPropagationPolicies {BACKUP_ROLE} and {RESTORE_ROLE} count too, so add \
+             {name} to spec.placement.clusterAffinity.exclude there"
+        )
+    } else {
+        String::new()
+    };
     (!objects.is_empty()).then(|| {
         format!(
             "spec.access: cluster {name} cannot become read-only while it has objects of the fleet \
-             ({}); take it out of their policies first, or unjoin it, which leaves them running",
+             ({}); take it out of their policies first, or unjoin it, which leaves them running{grants}",
             list(&objects, MOST_NAMED)
         )
     })
@@ -50,9 +57,7 @@ fn refuse_acceptance(new: &Cluster, old: &Cluster) -> Option<String> {
     if new.spec.access.is_none() {
         return Some(format!("spec.access: it must stay ReadOnly, or become Managed: {why}"));
     }
-    let reported = find_condition(&old.status.conditions, READ_ONLY);
-    let has_rights = reported.is_some_and(|it| it.reason == CLUSTER_NOT_ACCEPTED);
-    (!has_rights).then(|| format!("spec.access: {why}"))
+    (!fleet::awaits_acceptance(old)).then(|| format!("spec.access: {why}"))
 }
 
 fn refuse_requests(new: &Cluster, old: &Cluster) -> Option<String> {

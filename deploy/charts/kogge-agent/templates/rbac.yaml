@@ -1,5 +1,6 @@
 {{- $name := include "kogge-agent.name" . }}
 {{- $rbac := .Values.rbac }}
+{{- if and (or .Values.readSecrets .Values.readLogs) (not .Values.readOnly) }}{{ fail "readSecrets and readLogs need readOnly=true; without it the agent gets all rights, so unset them" }}{{ end }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

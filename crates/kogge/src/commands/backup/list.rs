@@ -14,7 +14,11 @@ use super::{
     access::{Catalog, FromArgs, hub::Kind},
     request,
 };
-use crate::{clock, kubeconfig::Target, selection::cluster_names};
+use crate::{
+    clock,
+    kubeconfig::Target,
+    selection::{self, cluster_names},
+};
 
 /// List the backups, newest first, and the sources without a recent backup
 #[derive(Debug, clap::Args)]
@@ -48,7 +52,10 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         }
         Catalog::Hub(hub) if args.cluster.is_none() => {
             // A user who may not list Clusters or Schedules still sees the backups.
-            let clusters = cluster_names(&hub.client).await.unwrap_or_default();
+            let clusters =
+                selection::select(&hub.client, &["*".to_owned()]).await.unwrap_or_default();
+            let managed = clusters.into_iter().filter(|it| !it.spec.is_read_only());
+            let clusters: Vec<_> = managed.map(|it| it.metadata.name).collect();
             let schedules = hub.list(Kind::Schedule, "").await.unwrap_or_default();
             let schedules: Vec<_> = schedules.iter().flat_map(Schedule::from_value).collect();
             table(&backups, now)

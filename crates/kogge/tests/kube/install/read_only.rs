@@ -48,6 +48,7 @@ fn values_that_need_writes_are_refused() {
         ("nodeProvider=aws", "readOnly or nodeProvider"),
         ("rbac.impersonate=true", "a role of its own"),
         ("standby=true,gossip.service.enabled=true", "cannot label its pod"),
+        ("readOnly=false,readLogs=true", "need readOnly=true"),
     ] {
         let error = shell.run(&template(&format!("readOnly=true,{value}"))).expect_err(value);
         assert!(error.contains(reason), "{value}: {error}");

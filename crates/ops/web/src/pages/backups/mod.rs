@@ -54,7 +54,9 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let schedules = schedules.optional()?;
     let locations = locations.optional()?;
     let restores = restores.optional()?;
-    let mut clusters: Vec<_> = clusters?.iter().map(|it| it.name.clone()).collect();
+    let clusters = clusters?;
+    let managed = clusters.iter().filter(|it| !it.place.is_read_only);
+    let mut clusters: Vec<_> = managed.map(|it| it.name.clone()).collect();
     clusters.sort_by(|a, b| natural(a).cmp(&natural(b)));
     let sources =
         protection(&clusters, &backups, schedules.as_deref().unwrap_or_default(), visit.now);

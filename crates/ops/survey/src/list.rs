@@ -7,7 +7,7 @@ use std::{sync::LazyLock, thread::available_parallelism, time::Duration};
 use bytes::Bytes;
 use kogge_api::{
     Kind,
-    fleet::{HUB_DECIDES, OUTSIDE_ROLE, way_into_role},
+    fleet::{HUB_DECIDES, OUTSIDE_ROLE},
     kind,
 };
 use kogge_checks::{Packed, Unread, kinds};
@@ -69,8 +69,8 @@ pub enum Failure {
     #[error("the cluster denies the request")]
     DeniedByCluster,
     /// The field is the way to add the kind.
-    #[error("{OUTSIDE_ROLE} the kind")]
-    OutsideRole(&'static str),
+    #[error("kogge's read-only role lacks the kind")]
+    OutsideRole(String),
     #[error("the cluster has no metrics API")]
     NoMetrics,
     #[error("no answer within {0:?}")]
@@ -83,6 +83,16 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Reads the denial of a request to a read-only cluster.
+    pub(crate) fn of_read_only(status: &Value) -> Option<Self> {
+        let cause = &status["details"]["causes"][0];
+        match cause["reason"].as_str()? {
+            HUB_DECIDES => Some(Self::DeniedByHub),
+            OUTSIDE_ROLE => Some(Self::OutsideRole(format!("{}.", cause["message"].as_str()?))),
+            _ => None,
+        }
+    }
+
     /// Returns the reason and the fix for a report.
     pub fn unread(&self, kind: Kind) -> Unread {
         self.unread_all(&[kind])
@@ -98,11 +108,9 @@ impl Failure {
     pub(crate) fn unread_all(&self, kinds: &[Kind]) -> Unread {
         let resources = text::list(kinds.iter().map(Kind::qualified_plural), 4);
         let ask = ASK;
-        let way;
         let (reason, fix) = match self {
-            Self::OutsideRole(it) => {
-                way = format!("{it}.");
-                (format!("On the cluster, {OUTSIDE_ROLE} {resources}."), way.as_str())
+            Self::OutsideRole(way) => {
+                (format!("On the cluster, kogge's read-only role lacks {resources}."), way.as_str())
             }
             Self::DeniedByHub => (format!("You may not list {resources} on the hub."), ask),
             Self::DeniedByCluster => (format!("You may not list {resources} on the cluster."), ask),
@@ -252,9 +260,8 @@ impl Listing<'_> {
         let message = status["message"].as_str().map_or(format!("HTTP status {code}"), Into::into);
         Err(match (code, self.source) {
             (403, Source::Cluster(_)) if message.contains("clusters/proxy") => Failure::NoProxy,
-            (403, Source::Cluster(_)) if message.contains(HUB_DECIDES) => Failure::DeniedByHub,
-            (403, Source::Cluster(_)) if message.contains(OUTSIDE_ROLE) => {
-                Failure::OutsideRole(way_into_role(self.kind.plural))
+            (403, Source::Cluster(_)) if let Some(failure) = Failure::of_read_only(status) => {
+                failure
             }
             (403, Source::Cluster(_)) if message.contains(self.kind.plural) => {
                 Failure::DeniedByCluster

@@ -21,7 +21,7 @@ pub(crate) use changes::changes_schema;
 pub(crate) use cluster::{affinity_schema, toleration_schema};
 pub use read_only::{
     HUB_DECIDES, OUTSIDE_ROLE, awaits_acceptance, is_read_only_token, read_only,
-    read_only_condition, way_into_role,
+    read_only_condition,
 };
 
 use crate::Row;

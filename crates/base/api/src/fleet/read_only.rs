@@ -9,22 +9,11 @@ use serde_json::Value;
 use super::{Cluster, SyncMode, TOKEN_ACCESS, TOKEN_READ_ONLY};
 use crate::{Condition, Message, condition::READ_ONLY, find_condition, reason};
 
-/// The words of a denial by the hub, which decides who reads a read-only cluster.
-pub const HUB_DECIDES: &str = "on a read-only cluster, your roles on the hub decide";
+/// The cause in a denial by the hub, which decides who reads a read-only cluster.
+pub const HUB_DECIDES: &str = "HubDecides";
 
-/// The words of a denial that no right of the user would lift.
-pub const OUTSIDE_ROLE: &str = "kogge's read-only role does not include";
-
-/// Returns the way to add a resource, such as `pods/log`, to the role on a read-only cluster.
-pub fn way_into_role(resource: &str) -> &'static str {
-    match resource {
-        "secrets" => {
-            "An admin can add them with kogge join --read-secrets, or the chart's readSecrets"
-        }
-        "pods/log" => "An admin can add them with kogge join --read-logs, or the chart's readLogs",
-        _ => "An admin of the cluster can bind a further role to kogge's ServiceAccount",
-    }
-}
+/// The cause in a denial that no right of the user would lift. Its message has the way out.
+pub const OUTSIDE_ROLE: &str = "OutsideReadOnlyRole";
 
 /// Whether the token in a cluster's Secret, or a join token, is marked as one that may not write.
 pub fn is_read_only_token(secret: &Value) -> bool {

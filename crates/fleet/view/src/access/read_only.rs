@@ -3,8 +3,11 @@
 //! kogge may impersonate nobody there. So the hub's own RBAC decides, and the agent's rights do the read.
 
 use http::{Method, Request, header};
-use kogge_api::fleet::{HUB_DECIDES, OUTSIDE_ROLE, way_into_role};
-use kogge_apiserver::{Options, RequestInfo, User, status::Failure};
+use kogge_api::fleet::{HUB_DECIDES, OUTSIDE_ROLE};
+use kogge_apiserver::{
+    Options, RequestInfo, User,
+    status::{Cause, Failure},
+};
 
 /// A GET of these subresources reaches into a container or a kubelet.
 const CONNECTIONS: [&str; 4] = ["attach", "exec", "portforward", "proxy"];
@@ -45,18 +48,24 @@ pub(super) fn authorize<B>(
     }
     let subject = subject(&info, path);
     let scope = info.namespace.map(|it| format!(" in namespace {it}")).unwrap_or_default();
-    Err(Failure::forbidden(format!(
-        "User {:?} cannot {} {subject}{scope}: {HUB_DECIDES}",
-        user.name, info.verb
-    )))
+    let why = "on a read-only cluster, your roles on the hub decide";
+    let message = format!("User {:?} cannot {} {subject}{scope}: {why}", user.name, info.verb);
+    Err(Failure::forbidden(message).causes(vec![Cause::new(HUB_DECIDES, "", why)]))
 }
 
 /// Replaces a cluster's own denial, which names kogge's account and no way out.
 pub(super) fn outside_role(cluster: &str, target: &str) -> Failure {
     let path = target.split('?').next().unwrap_or_default();
     let subject = subject(&RequestInfo::parse(&Method::GET, path, false), path);
-    let way = way_into_role(&subject);
-    Failure::forbidden(format!("on cluster {cluster}, {OUTSIDE_ROLE} {subject}. {way}"))
+    let way = match subject.as_str() {
+        "secrets" => {
+            "An admin can add them with kogge join --read-secrets, or the chart's readSecrets"
+        }
+        "pods/log" => "An admin can add them with kogge join --read-logs, or the chart's readLogs",
+        _ => "An admin of the cluster can bind a further role to kogge's ServiceAccount",
+    };
+    let message = format!("on cluster {cluster}, kogge's read-only role lacks {subject}. {way}");
+    Failure::forbidden(message).causes(vec![Cause::new(OUTSIDE_ROLE, "", way)])
 }
 
 fn subject(info: &RequestInfo, path: &str) -> String {

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use kogge_api::{
-    fleet::{HUB_DECIDES, OUTSIDE_ROLE, way_into_role},
-    kind,
-};
+use bytes::Bytes;
+use kogge_api::kind;
 use kogge_checks::{Object, Unread};
 use kogge_client::{Client, encode};
 use kogge_model::{Resource, json::text};
@@ -32,7 +30,8 @@ impl Server<'_> {
             Source::Cluster(name) => format!("/clusters/{}", encode(name)),
             _ => String::new(),
         };
-        match tokio::time::timeout(self.timeout, self.client.raw(&(prefix + path))).await {
+        let path = prefix + path;
+        match tokio::time::timeout(self.timeout, self.client.raw(&path)).await {
             Ok(Ok(body)) => Ok(body),
             Err(_) => Err(self.unread(&Failure::Timeout(self.timeout))),
             Ok(Err(it)) if !it.is_forbidden() => {
@@ -41,19 +40,27 @@ impl Server<'_> {
             Ok(Err(it)) if it.fault.to_string().contains("clusters/proxy") => {
                 Err(self.unread(&Failure::NoProxy))
             }
-            Ok(Err(it)) if it.fault.to_string().contains(OUTSIDE_ROLE) => {
-                let reason = format!("On the cluster, {OUTSIDE_ROLE} the right to {right}.");
-                let fix = format!("{}.", way_into_role(right.trim_start_matches("list ")));
-                Err(Unread { reason, fix })
-            }
-            Ok(Err(it)) => {
-                let by_hub = matches!(self.source, Source::Hub)
-                    || it.fault.to_string().contains(HUB_DECIDES);
-                let place = if by_hub { "hub" } else { "cluster" };
-                let reason = format!("You may not {right} on the {place}.");
-                Err(Unread { reason, fix: ASK.to_owned() })
-            }
+            Ok(Err(_)) => Err(self.denial(&path, right).await),
         }
+    }
+
+    /// A client's error lacks the cause of a denial, so this asks again.
+    async fn denial(self, path: &str, right: &str) -> Unread {
+        let failure = async {
+            let request = http::Request::get(path).body(Bytes::new()).ok();
+            let request = request.filter(|_| matches!(self.source, Source::Cluster(_)))?;
+            let body = self.client.forward(request).await.ok()?.into_body();
+            Failure::of_read_only(&serde_json::from_slice(&body.collect_bytes().await.ok()?).ok()?)
+        };
+        let place = match (tokio::time::timeout(self.timeout, failure).await, self.source) {
+            (Ok(Some(Failure::OutsideRole(fix))), _) => {
+                let reason = format!("On the cluster, kogge's read-only role may not {right}.");
+                return Unread { reason, fix };
+            }
+            (Ok(Some(_)), _) | (_, Source::Hub) => "hub",
+            _ => "cluster",
+        };
+        Unread { reason: format!("You may not {right} on the {place}."), fix: ASK.to_owned() }
     }
 
     pub async fn json(self, path: &str, right: &str) -> Result<Value, Unread> {

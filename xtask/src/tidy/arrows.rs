@@ -7,7 +7,7 @@ use super::Finding;
 
 /// The crates without IO. Each may use those before it.
 const PURE: &str = "derive goyaml model cel api schema cloud scheduling autoscale gossip placement sync health \
-                    dns why plan sops notify backup cost checks";
+                    dns why plan sops argo notify backup cost checks";
 
 /// The other crates, each with the crates that it may use besides the pure ones. The binary and
 /// xtask may use all.

@@ -14,6 +14,7 @@ mod schedule;
 mod schema;
 
 pub mod approval;
+pub mod argo;
 pub mod condition;
 pub mod dns;
 pub mod fleet;

@@ -63,8 +63,8 @@ pub struct SourceRef {
     /// API version of the source.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub api_version: String,
-    /// Kind of the source.
-    #[schema(words(&["GitRepository", "OCIRepository", "Bucket", "ExternalArtifact"]))]
+    /// Kind of the source. Only an Application can have a HelmChart.
+    #[schema(words(&["GitRepository", "OCIRepository", "Bucket", "ExternalArtifact", "HelmChart"]))]
     pub kind: String,
     /// Name of the source.
     pub name: String,
@@ -240,6 +240,8 @@ fn source() -> Schema {
             ("buildMetadata", fields::build_metadata()),
             ("ignore", list("Fields whose changes are not drift.", rule)),
             ("decryption", fields::decryption()),
+            ("application", crate::argo::definition_schema()),
+            ("sources", list("Further sources of that Application.", SourceRef::schema())),
         ],
     )
 }

@@ -126,6 +126,17 @@ impl KustomizationSpec {
         T::deserialize(value).map_err(|error| InvalidField { field, reason: error.to_string() })
     }
 
+    /// The Application of Argo CD that the Kustomization runs, in place of Flux's build.
+    pub fn application(&self) -> Result<Option<crate::argo::Definition>, InvalidField> {
+        self.field("application")
+    }
+
+    /// The sources of an Application after its first, which is in `sourceRef`. They have the order
+    /// of [`all_sources`](crate::argo::ApplicationSpec::all_sources), and the Kustomization's namespace.
+    pub fn further_sources(&self) -> Result<Vec<super::SourceRef>, InvalidField> {
+        self.field("sources")
+    }
+
     pub fn post_build(&self) -> Result<Option<PostBuild>, InvalidField> {
         self.field("postBuild")
     }

@@ -1,0 +1,107 @@
+//! Argo CD's Application and AppProject, and the field of a Kustomization that runs an Application.
+//!
+//! These kinds are not built in. Their CRDs are on the hub, with the annotation [`RUN_ON_HUB`].
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{
+    Kind,
+    schema::{Schema, anything, list, map, object, text},
+};
+
+pub const GROUP: &str = "argoproj.io";
+pub const APPLICATION: Kind = Kind::namespaced(GROUP, "v1alpha1", "Application", "applications");
+pub const PROJECT: Kind = Kind::namespaced(GROUP, "v1alpha1", "AppProject", "appprojects");
+pub const APPLICATION_SET: Kind =
+    Kind::namespaced(GROUP, "v1alpha1", "ApplicationSet", "applicationsets");
+
+/// With `true` on the CRD of Applications, the hub runs them. Otherwise they are plain objects.
+pub const RUN_ON_HUB: &str = "kogge.dev/run-on-hub";
+
+/// `spec.application` of a Kustomization: the Application that it runs. Both have the same plain
+/// name and namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Definition {
+    /// The annotations of the Application.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub finalizers: Vec<String>,
+    /// The cluster of the instance whose result has the Application. Empty for other Applications.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub stored_on: String,
+    pub spec: ApplicationSpec,
+}
+
+/// Each `rest` has the fields without a type, so that their use can be reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ApplicationSpec {
+    pub project: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<Source>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<Source>,
+    pub destination: Destination,
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub sync_policy: Value,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ignore_differences: Vec<Value>,
+    #[serde(flatten)]
+    pub rest: BTreeMap<String, Value>,
+}
+
+impl ApplicationSpec {
+    /// As in Argo CD, `source` counts only without `sources`.
+    pub fn all_sources(&self) -> &[Source] {
+        if self.sources.is_empty() { self.source.as_slice() } else { &self.sources }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Source {
+    #[serde(rename = "repoURL")]
+    pub repo_url: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub target_revision: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub path: String,
+    /// The name of a chart, if the URL is that of a Helm repository.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub chart: String,
+    /// The name under which other sources find the files of this one, as `$NAME/path`.
+    #[serde(rename = "ref", skip_serializing_if = "String::is_empty")]
+    pub reference: String,
+    /// `helm`, `kustomize`, `directory`, `plugin`, ...
+    #[serde(flatten)]
+    pub rest: BTreeMap<String, Value>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Destination {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub server: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub name: String,
+    /// The namespace of the objects that name none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+}
+
+pub(crate) fn definition_schema() -> Schema {
+    object(
+        "Application of Argo CD that this Kustomization runs. The hub writes this field.",
+        [
+            ("annotations", map("Annotations of the Application.", text("Value."))),
+            ("finalizers", list("Finalizers of the Application.", text("Name."))),
+            ("storedOn", text("Cluster of the instance whose result has the Application.")),
+            ("spec", anything("Spec of the Application.")),
+        ],
+    )
+}

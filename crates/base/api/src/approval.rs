@@ -14,6 +14,10 @@ use crate::{
 /// The annotation that approves the removal of a large part of the fleet at once.
 pub const APPROVE_REMOVAL: &str = "kogge.dev/approve-removal";
 
+/// The annotation that starts a sync of an Application. Its value is `status.sync.approval`, or a list
+/// of such values with commas.
+pub const APPROVE_SYNC: &str = "kogge.dev/approve-sync";
+
 /// Each kind of approval is an annotation of the object that waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApprovalKind {
@@ -22,15 +26,16 @@ pub enum ApprovalKind {
     /// The removal of clusters from a Federation.
     Removal,
     Rollout(RolloutRequest),
+    /// A sync of an Application of Argo CD.
+    Sync,
 }
 
 impl ApprovalKind {
     /// `None` for any other annotation.
     pub fn of(annotation: &str) -> Option<Self> {
         let of_rollouts = RolloutRequest::ALL.map(Self::Rollout);
-        let mut all =
-            [Self::Deletions, Self::Failover, Self::Removal].into_iter().chain(of_rollouts);
-        all.find(|it| it.annotation() == annotation)
+        let others = [Self::Deletions, Self::Failover, Self::Removal, Self::Sync];
+        others.into_iter().chain(of_rollouts).find(|it| it.annotation() == annotation)
     }
 
     pub fn annotation(self) -> &'static str {
@@ -39,6 +44,7 @@ impl ApprovalKind {
             Self::Failover => APPROVE_FAILOVER,
             Self::Removal => APPROVE_REMOVAL,
             Self::Rollout(request) => request.annotation(),
+            Self::Sync => APPROVE_SYNC,
         }
     }
 
@@ -49,6 +55,7 @@ impl ApprovalKind {
             Self::Failover => &[CLUSTER],
             Self::Removal => &[FEDERATION],
             Self::Rollout(_) => &[CLUSTER_ROLLOUT, ROLLOUT],
+            Self::Sync => &[KUSTOMIZATION],
         };
         kinds.iter().any(|kind| kind.matches(key))
     }

@@ -118,6 +118,8 @@ pub const INSTANCE_NOT_WRITTEN: &str = "InstanceNotWritten";
 pub const WAITING_FOR_WINDOW: &str = "WaitingForWindow";
 /// A staged rollout has not given the cluster its newest revision.
 pub const WAITING_FOR_STAGE: &str = "WaitingForStage";
+/// An Application does not sync automatically, and nobody has approved its present render.
+pub const WAITING_FOR_SYNC: &str = "WaitingForSync";
 /// A hook of a HelmRelease without instances would run on a cluster before its stage.
 pub const HOOKS_NOT_STAGED: &str = "HooksNotStaged";
 /// A chart will not see an API, since a cluster of its release lacks it.
@@ -141,6 +143,7 @@ pub fn is_at_gate(reason: &str) -> bool {
     [
         WAITING_FOR_WINDOW,
         WAITING_FOR_STAGE,
+        WAITING_FOR_SYNC,
         WAITING_FOR_RESTORE,
         CLUSTER_NOT_ACCEPTED,
         CLUSTER_READ_ONLY,

@@ -80,6 +80,7 @@ pub struct OwnerStatus {
     pub last_handled_reconcile_at: String,
     pub stage: Option<StageRun>,
     pub switch: Option<Switch>,
+    pub sync: Option<Box<kogge_api::flux::SyncStatus>>,
     /// The newest is the first.
     pub history: Vec<ReleaseVersion>,
 }

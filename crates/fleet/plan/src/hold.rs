@@ -15,8 +15,8 @@ use crate::request::Approval;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
     pub key: ObjectKey,
-    /// `deletions`, `failover`, `removal` or `stage`. The annotation `kogge.dev/approve-SUBJECT`
-    /// approves it.
+    /// `deletions`, `failover`, `removal`, `stage` or `sync`. The annotation
+    /// `kogge.dev/approve-SUBJECT` approves it.
     pub subject: &'static str,
     pub message: String,
     /// The message without its advice.
@@ -34,6 +34,7 @@ impl Hold {
                 | (condition::READY, _, condition::PRUNE_HELD) => "deletions",
                 (condition::READY, _, condition::REMOVAL_HELD) => "removal",
                 (condition::READY, _, reason::WAITING_FOR_APPROVAL) => "stage",
+                (condition::READY, _, reason::WAITING_FOR_SYNC) => "sync",
                 _ => return None,
             };
             let cause = found.cause().to_owned();
@@ -42,10 +43,21 @@ impl Hold {
         items(object, "/status/conditions").iter().filter_map(hold).collect()
     }
 
-    /// The approval of this hold. For a stage or a prune, the approval fits no later hold.
+    /// The sync that a person may start although nothing waits for it: after drift, or after a failure.
+    pub fn optional_sync(object: &Value) -> Option<Self> {
+        let sync = read::<Kustomization>(object).ok()?.status.sync?;
+        let message = format!("the next sync is {}", sync.approval);
+        let key = ObjectKey::of(object);
+        let hold = Self { key, subject: "sync", cause: message.clone(), message };
+        (!sync.approval.is_empty()).then_some(hold)
+    }
+
+    /// The approval of this hold. For a stage, a sync or a prune, the approval fits no later hold.
     pub fn approval(&self, object: &Value) -> Result<Approval, Unreadable> {
         let value = if self.subject == "stage" {
             RolloutRequest::Approve.value(&read::<StagedRollout>(object)?.status)
+        } else if self.subject == "sync" {
+            read::<Kustomization>(object)?.status.sync.unwrap_or_default().approval
         } else if kind::KUSTOMIZATION.matches(&self.key) {
             read::<Kustomization>(object)?.status.approval().unwrap_or("true").to_owned()
         } else {

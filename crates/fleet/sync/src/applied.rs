@@ -57,6 +57,9 @@ pub struct AppliedObject {
     pub manifest: Value,
     /// JSON pointers to the fields that keep their live values.
     pub ignored: Vec<String>,
+    /// The field managers whose fields keep their live values too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub managers: Vec<String>,
 }
 
 /// The name of an instance's Secret in `kogge-system`.
@@ -72,9 +75,15 @@ pub fn secret_name(owner: &ObjectKey) -> String {
 impl AppliedSet {
     /// Adds an object, unless it runs only once or is exempt.
     pub fn add(&mut self, manifest: Value, ignored: Vec<String>) {
-        let runs_once = pod::runs_once(&ObjectKey::of(&manifest));
-        if !runs_once && !self.is_exempt(&manifest) && !ignored.iter().any(String::is_empty) {
-            self.objects.push(AppliedObject { manifest, ignored });
+        self.add_object(AppliedObject { manifest, ignored, managers: Vec::new() });
+    }
+
+    /// Like [`Self::add`], for an object that may leave fields to other managers.
+    pub fn add_object(&mut self, object: AppliedObject) {
+        let AppliedObject { manifest, ignored, .. } = &object;
+        let runs_once = pod::runs_once(&ObjectKey::of(manifest));
+        if !runs_once && !self.is_exempt(manifest) && !ignored.iter().any(String::is_empty) {
+            self.objects.push(object);
         }
     }
 
@@ -149,7 +158,9 @@ impl AppliedSet {
 
     fn prepared(&self, applied: &AppliedObject, live: Option<&Value>, scaler: Scaler) -> Value {
         let ownership = Ownership { ours: &self.manager, initial: &[], scaler };
-        let terms = Terms { ownership, ignored: &applied.ignored, is_repair: true };
+        let mut ignored = applied.ignored.clone();
+        ignored.extend(live.into_iter().flat_map(|it| pointer::owned_by(it, &applied.managers)));
+        let terms = Terms { ownership, ignored: &ignored, is_repair: true };
         let mut payload = applied.manifest.clone();
         write::prepare_for_one_request(&mut payload, live, &terms);
         payload

@@ -71,6 +71,36 @@ pub fn field_keys(fields: &Value, object: &Value, tokens: &[String]) -> Option<V
     Some(keys)
 }
 
+/// The pointers to the fields of a live object that one of these field managers owns, without its status.
+pub fn owned_by(live: &Value, managers: &[String]) -> Vec<String> {
+    let mut found = Vec::new();
+    for entry in crate::fields::entries(live) {
+        if entry.subresource != "status" && managers.iter().any(|it| it == entry.manager) {
+            add_leaves(entry.fields, live, "", &mut found);
+        }
+    }
+    found
+}
+
+/// Adds a part to a pointer.
+pub fn join(pointer: &str, token: &str) -> String {
+    format!("{pointer}/{}", token.replace('~', "~0").replace('/', "~1"))
+}
+
+fn add_leaves(fields: &Value, value: &Value, pointer: &str, found: &mut Vec<String>) {
+    for (key, inner) in fields.as_object().into_iter().flatten() {
+        let position = || value.as_array()?.iter().position(|item| is_key_of(key, item));
+        let token = key.strip_prefix("f:").map(str::to_owned);
+        let Some(token) = token.or_else(|| Some(position()?.to_string())) else { continue };
+        let Some(next) = child(value, &token) else { continue };
+        if inner.as_object().is_none_or(Map::is_empty) {
+            found.push(join(pointer, &token));
+        } else {
+            add_leaves(inner, next, &join(pointer, &token), found);
+        }
+    }
+}
+
 fn is_key_of(key: &str, item: &Value) -> bool {
     let read = |prefix| serde_json::from_str::<Value>(key.strip_prefix(prefix)?).ok();
     match read("k:") {

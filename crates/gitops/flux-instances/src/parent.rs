@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{Condition, Kind, Message, condition, flux::INSTANCE_PRESERVED, set_condition};
+use kogge_api::{
+    Condition, Kind, Message, approval::APPROVE_SYNC, condition, flux::INSTANCE_PRESERVED,
+    set_condition,
+};
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
 use kogge_flux_core::{
@@ -208,9 +211,10 @@ impl Parents {
             let message = format!("deleted the instance of cluster {cluster}");
             self.hub.events.record(Event::about(stored, false, condition::PRUNED, message));
         }
-        if parent.annotation(APPROVE_DELETIONS).is_some() {
-            self.merge(key, &json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}}))
-                .await?;
+        for approval in [APPROVE_DELETIONS, APPROVE_SYNC] {
+            if parent.annotation(approval).is_some() {
+                self.merge(key, &json!({"metadata": {"annotations": {approval: null}}})).await?;
+            }
         }
         self.report(parent, &plan, &written).await?;
         let waits = is_recovering || !dropped.is_empty() || written.values().any(Result::is_err);

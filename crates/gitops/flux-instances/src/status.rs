@@ -58,7 +58,20 @@ pub(super) fn of(parent: &Owner, plan: &Plan, instances: &Instances, now: Timest
     if let Some(revision) = common(instances, |status| &status.last_attempted_revision) {
         status["lastAttemptedRevision"] = revision.into();
     }
+    if let Some(approval) = sync_approval(instances) {
+        status["sync"] = json!({"approval": approval});
+    }
     status
+}
+
+/// The approvals of the instances that wait for a sync, or else of all that can make one.
+fn sync_approval(instances: &Instances) -> Option<String> {
+    let waits = |instance: &Owner| instance.ready_reason() == reason::WAITING_FOR_SYNC;
+    let all = || instances.values().filter_map(stored);
+    let any_waits = all().any(waits);
+    let syncs = all().filter(|it| waits(it) || !any_waits).filter_map(|it| it.status.sync.as_ref());
+    let values: Vec<&str> = syncs.map(|it| &*it.approval).filter(|it| !it.is_empty()).collect();
+    (!values.is_empty()).then(|| values.join(","))
 }
 
 /// The value of a field on which all instances agree.

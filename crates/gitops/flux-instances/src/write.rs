@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use kogge_api::{
+    approval::APPROVE_SYNC,
     condition,
     flux::{INSTANCE_OF, INSTANCE_STAGE},
     hub_annotations::{GRANTS, INSTANCE_HASH as HASH},
@@ -185,5 +186,9 @@ fn requests(parent: &Owner, instance: &Owner) -> Map<String, Value> {
     let approves = parent.is_approved() && instance.ready_reason() == condition::PRUNE_HELD;
     let names =
         REQUESTS.into_iter().filter(|_| is_new).chain(approves.then_some(APPROVE_DELETIONS));
+    let own = instance.status.sync.as_ref().map_or("", |it| &it.approval);
+    let approved = parent.annotation(APPROVE_SYNC).unwrap_or_default();
+    let syncs = !own.is_empty() && approved.split(',').any(|it| it == own);
+    let names = names.chain(syncs.then_some(APPROVE_SYNC));
     names.filter_map(|name| Some((name.to_owned(), parent.annotation(name)?.into()))).collect()
 }

@@ -14,6 +14,7 @@ use kogge_model::{
     object,
     well_known::{APPROVE_DELETIONS, CLUSTER_LABEL, LAST_APPLIED},
 };
+use kogge_owners::kinds;
 use kogge_state::context::Context;
 use serde_json::{Map, Value};
 
@@ -23,7 +24,8 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
     let old = &*request.old;
     let new = &request.object;
     let is_marked = |it: &Value| object::annotation(it, INSTANCE_HOME).is_some();
-    if !kogge_owners::kinds::is_served(&request.resource.group, &request.resource.kind)
+    let kind = kogge_model::ObjectKey::new(&request.resource.group, &request.resource.kind, "", "");
+    if !(kinds::is_served(&kind.group, &kind.kind) || kinds::runs_argo(&hub.cache, &kind))
         || !(is_marked(old) || is_marked(new))
         || request.user.name == HUB_USER
     {
@@ -67,8 +69,8 @@ fn marks(object: &Value) -> [Option<&str>; 3] {
 /// The message about a label or an annotation that users may not change. One of them could lift a
 /// stage, or name another writer.
 fn changed_mark(old: &Value, new: &Value) -> Option<String> {
-    let is_free =
-        |name: &str| REQUESTS.contains(&name) || [APPROVE_DELETIONS, LAST_APPLIED].contains(&name);
+    let others = [APPROVE_DELETIONS, kogge_api::approval::APPROVE_SYNC, LAST_APPLIED];
+    let is_free = |name: &str| REQUESTS.contains(&name) || others.contains(&name);
     ["labels", "annotations"].into_iter().find_map(|field| {
         let [old, new] = [old, new].map(|it| &it["metadata"][field]);
         let mut names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Map::keys);

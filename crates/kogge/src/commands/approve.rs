@@ -1,6 +1,7 @@
 //! `kogge approve`: lists and approves held deletions, or the [`acceptance`] of a read-only cluster.
 
 pub mod acceptance;
+mod sync;
 
 use std::io::Write;
 
@@ -47,7 +48,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if let Some(cluster) = cluster.filter(|it| it.spec.is_read_only()) {
         return acceptance::run(&hub, &cluster, &args.dry_run, out).await;
     }
-    let holds = Hold::all_of(&found);
+    let mut holds = Hold::all_of(&found);
+    holds.extend(Hold::optional_sync(&found));
+    if let Some(hold) = holds.first().filter(|it| it.subject == "sync") {
+        return sync::run(&hub, &found, hold, &args.dry_run, out).await;
+    }
     let Some(hold) = holds.iter().find(|it| matches!(it.subject, "deletions" | "removal")) else {
         match holds.first().map(|it| it.subject) {
             Some("failover") => bail!("{key} holds a failover; use: kogge failover approve"),

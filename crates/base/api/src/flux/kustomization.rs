@@ -124,6 +124,9 @@ pub struct KustomizationStatus {
     /// Switch from templates to instances, until the first instance exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub switch: Option<crate::flux::Switch>,
+    /// Last sync of an Application, and the differences from Git.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sync: Option<crate::flux::SyncStatus>,
     /// Earlier reconciles.
     ///
     /// The attempted revisions, newest first.

@@ -16,6 +16,7 @@ mod progress;
 mod provider;
 mod receiver;
 mod source;
+mod sync_status;
 
 pub use alert::{Alert, AlertSpec, NOTIFICATION_GROUP, NotificationStatus, ObjectSelector};
 pub use artifact_generator::{
@@ -58,6 +59,7 @@ pub use progress::{
 pub use provider::{Provider, ProviderSpec};
 pub use receiver::{Receiver, ReceiverResource, ReceiverSpec, ReceiverStatus};
 pub use source::{Artifact, SourceStatus, VerificationMode};
+pub use sync_status::{HookRun, SyncPart, SyncPhase, SyncStatus, SyncStep};
 
 use crate::Row;
 

@@ -6,7 +6,7 @@
 //! from it, or evict a pod. A held work keeps the [`Wait`] that holds it.
 //!
 //! The first obstacle answers, in this order: a read-only cluster, recovery, acceptance, a restored writer, a
-//! restore of data, a tenant's limit, the cluster's times, its stage, and data.
+//! restore of data, a tenant's limit, the cluster's times, its stage, a manual sync, and data.
 
 mod hold;
 #[cfg(test)]
@@ -75,6 +75,8 @@ pub struct Request {
     /// get the values that the override has hidden.
     pub lost_policies: bool,
     pub stage: Option<Stage>,
+    /// The changes of an Application that a person has to approve, with the command.
+    pub unapproved_sync: Option<Message>,
     pub deletion: Option<Deletion>,
 }
 
@@ -178,6 +180,9 @@ pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, 
         if let Some(message) = not_reached {
             return Err(Wait::Stage(message));
         }
+    }
+    if let Some(message) = request.unapproved_sync {
+        return Err(Wait::Sync(message));
     }
     request.deletion.map_or(Ok(()), check_deletion)?;
     Ok(Pass { cluster: cluster.clone(), change })

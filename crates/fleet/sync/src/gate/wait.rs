@@ -46,6 +46,8 @@ pub enum Wait {
     },
     /// The state of the rollout that has not given the version to the cluster.
     Stage(Message),
+    /// An Application syncs only after an approval.
+    Sync(Message),
     /// A deletion needs an approval.
     Approval(Message),
     /// The removal of a deleted owner waits for other owners. `until` completes "the removal waits".
@@ -69,6 +71,7 @@ impl Wait {
             Self::PoliciesDeleted => reason::POLICY_GONE,
             Self::Closed { .. } | Self::Opening { .. } => reason::WAITING_FOR_WINDOW,
             Self::Stage(_) => reason::WAITING_FOR_STAGE,
+            Self::Sync(_) => reason::WAITING_FOR_SYNC,
             Self::Approval(_) => condition::PRUNE_HELD,
             Self::Removal { .. } => reason::REMOVAL_WAITS,
         }
@@ -81,6 +84,7 @@ impl Wait {
             Self::ReadOnly(message)
             | Self::NotAccepted(message)
             | Self::Stage(message)
+            | Self::Sync(message)
             | Self::Approval(message) => message.clone(),
             Self::RestoredWriter(writer) => {
                 format!("{writer} has not run since the recovery").into()

@@ -56,12 +56,13 @@ pub const REQUESTS: [&str; 3] =
     [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
 
 /// The labels and annotations that only concern a parent itself.
-const OWN: [&str; 8] = [
+const OWN: [&str; 9] = [
     SWITCH_TO_INSTANCES,
     KUSTOMIZATION_NAME,
     KUSTOMIZATION_NAMESPACE,
     LAST_APPLIED,
     APPROVE_DELETIONS,
+    kogge_api::approval::APPROVE_SYNC,
     INSTANCES,
     INSTANCE_PRESERVED,
     BOOTSTRAP_HELD,
@@ -212,7 +213,8 @@ pub fn change_of(owner: &Value) -> Change {
         return Change::Version;
     };
     let last = last_run(owner);
-    let is_after_apply = [reason::WAITING_FOR_WINDOW, reason::HEALTH_CHECK_FAILED];
+    let is_after_apply =
+        [reason::WAITING_FOR_WINDOW, reason::WAITING_FOR_SYNC, reason::HEALTH_CHECK_FAILED];
     let has_failed = object::condition(owner, condition::READY).is_some_and(|it| {
         it["status"] == "False" && !is_after_apply.contains(&text(it, "/reason"))
     });

@@ -126,6 +126,7 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
         object::condition(instance, condition::RECONCILING).map(Condition::deserialize);
     let runs_helm =
         matches!(reconciling, Some(Ok(it)) if it.details().awaits == Some(Awaited::Helm));
+    let is_held = [reason::WAITING_FOR_WINDOW, reason::WAITING_FOR_SYNC].contains(&&*ready.reason);
     match ready.status {
         _ if runs_helm && !has_run => Health::Busy(why),
         ConditionStatus::True if !has_run => waits(),
@@ -134,9 +135,7 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
             Health::WithoutArtifact(why)
         }
         _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
-        ConditionStatus::False if ready.reason != reason::WAITING_FOR_WINDOW => {
-            Health::Unready(why)
-        }
+        ConditionStatus::False if !is_held => Health::Unready(why),
         _ if current.is_some_and(|it| it.health.is_fault()) => Health::Unready(why),
         _ => Health::Waiting(why),
     }

@@ -90,6 +90,7 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
         ("removal", _) => {
             "These clusters leave the fleet. Their workloads move to other clusters first."
         }
+        ("sync", _) => "The hub syncs the Application with this render, and runs its hooks.",
         (_, "Cluster") => {
             "The agent deletes the objects that the hub no longer places on this cluster."
         }
@@ -101,7 +102,9 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
     let metadata = json!({"resourceVersion": object::resource_version(object),
         "annotations": {annotation: value}});
     let planned = kogge_plan::Request::Approval(approval.clone());
-    let mut effects = on_clusters(visit, &planned).await;
+    // The hold of a sync lists its changes itself.
+    let mut effects =
+        if hold.subject == "sync" { Markup::default() } else { on_clusters(visit, &planned).await };
     let mut forecast = Markup::default();
     // Other workloads move during an outage, and that must not keep a person from approving.
     if hold.subject == "failover" {

@@ -368,7 +368,7 @@ groups:
   - alert: KoggeGitSyncFailing
     expr: |
       max by (kind, namespace, name, cluster) (
-        kogge_object_condition{job="kogge-hub",kind=~".+Repository|ArtifactGenerator|ExternalArtifact|HelmChart|HelmRelease|Kustomization",condition="Ready",status!="true",reason!~"DependencyNotReady|InstanceFailed|WaitingForWindow|WaitingForStage"}
+        kogge_object_condition{job="kogge-hub",kind=~".+Repository|ArtifactGenerator|ExternalArtifact|HelmChart|HelmRelease|Kustomization",condition="Ready",status!="true",reason!~"DependencyNotReady|InstanceFailed|WaitingForWindow|WaitingForStage|WaitingForSync"}
         unless on (cluster) kogge_cluster_ready{job="kogge-hub"} == 0
         unless (
           kogge_object_condition{job="kogge-hub",condition="Ready",reason="Progressing"}

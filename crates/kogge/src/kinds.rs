@@ -1,6 +1,11 @@
 //! Finds the resources of kinds, and reads the objects of the hub's own kinds.
 
-use kogge_api::{Kind, read};
+use kogge_api::{
+    Kind,
+    argo::{APPLICATION, Definition},
+    kind::KUSTOMIZATION,
+    read,
+};
 use kogge_client::{Client, Error};
 use kogge_model::Resource;
 use serde::de::DeserializeOwned;
@@ -64,6 +69,19 @@ pub async fn similar_object(
     kogge_model::text::suggestion(name, all.iter().map(kogge_model::object::name))
 }
 
+/// An Application of Argo CD that the hub runs stands for its Kustomization.
+pub async fn running(hub: &Client, resource: Resource, namespace: &str, name: &str) -> Resource {
+    if resource.group != APPLICATION.group || resource.kind != APPLICATION.name {
+        return resource;
+    }
+    let owner = hub.get(&KUSTOMIZATION.resource(), namespace, name).await;
+    if owner.is_ok_and(|it| Definition::of(&it).is_some()) {
+        KUSTOMIZATION.resource()
+    } else {
+        resource
+    }
+}
+
 /// Reads the object that a user has named as in [`split`]. A kind without namespaces ignores `namespace`.
 pub async fn named_object(
     hub: &Client,
@@ -76,6 +94,7 @@ pub async fn named_object(
         anyhow::bail!("the hub has no kind {kind:?}{}", suggestion(hub, kind).await)
     };
     let namespace = if resource.namespaced { namespace } else { "" };
+    let resource = running(hub, resource, namespace, name).await;
     match hub.get(&resource, namespace, name).await {
         Err(error) if error.is_not_found() => {
             anyhow::bail!(

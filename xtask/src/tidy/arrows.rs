@@ -38,14 +38,15 @@ const WITH_IO: &[(&str, &str)] = &[
     ("cosign", "fetch"),
     ("charts", "cosign fetch git identity"),
     ("release", "client fetch git"),
+    ("argo-render", "charts fetch git release"),
     ("flux-core", "client content cosign engine fetch git identity owners release"),
     ("flux-sources", "charts client cosign engine fetch flux-core git identity owners"),
     ("flux-removal", "client engine flux-core owners"),
     ("flux-instances", "client engine flux-core flux-removal flux-sources git owners release"),
     (
         "flux-kustomizations",
-        "apiserver client engine fetch flux-core flux-instances flux-removal flux-sources git \
-         owners",
+        "apiserver argo-render charts client engine fetch flux-core flux-instances flux-removal \
+         flux-sources git owners release",
     ),
     (
         "flux-releases",

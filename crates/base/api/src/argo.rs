@@ -21,6 +21,14 @@ pub const APPLICATION_SET: Kind =
 /// With `true` on the CRD of Applications, the hub runs them. Otherwise they are plain objects.
 pub const RUN_ON_HUB: &str = "kogge.dev/run-on-hub";
 
+/// Argo CD's label on its Secrets for clusters and repositories.
+pub const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
+
+/// Argo CD's name and URL for the cluster on which it runs.
+pub const IN_CLUSTER: [&str; 2] = [IN_CLUSTER_NAME, IN_CLUSTER_SERVER];
+pub const IN_CLUSTER_NAME: &str = "in-cluster";
+pub const IN_CLUSTER_SERVER: &str = "https://kubernetes.default.svc";
+
 /// `spec.application` of a Kustomization: the Application that it runs. Both have the same plain
 /// name and namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +43,13 @@ pub struct Definition {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stored_on: String,
     pub spec: ApplicationSpec,
+}
+
+impl Definition {
+    /// `None` for any other object than such a Kustomization.
+    pub fn of(kustomization: &Value) -> Option<Self> {
+        Self::deserialize(kustomization["spec"].get("application")?).ok()
+    }
 }
 
 /// Each `rest` has the fields without a type, so that their use can be reported.
@@ -92,6 +107,39 @@ pub struct Destination {
     /// The namespace of the objects that name none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
+}
+
+impl Destination {
+    /// The name or the URL of the cluster.
+    pub fn cluster(&self) -> &str {
+        if self.name.is_empty() { &self.server } else { &self.name }
+    }
+
+    pub fn is_in_cluster(&self) -> bool {
+        IN_CLUSTER.iter().any(|it| is_same_server(it, self.cluster()))
+    }
+}
+
+/// Compares names, or URLs without the parts that do not change their server.
+pub fn is_same_server(known: &str, given: &str) -> bool {
+    fn address(url: &str) -> &str {
+        url.trim().trim_end_matches('/').trim_end_matches(":443")
+    }
+    !known.is_empty() && address(known) == address(given)
+}
+
+/// Finds the only cluster that another tool knows by a name or a URL. An alias comes before the
+/// cluster's own name, since the tool's name of one cluster may be the fleet's name of another.
+pub fn only_cluster<T>(
+    fleet: &[T],
+    has_alias: impl Fn(&T) -> bool,
+    is_own: impl Fn(&T) -> bool,
+) -> Option<&T> {
+    let mut found: Vec<_> = fleet.iter().filter(|it| has_alias(it)).collect();
+    if found.is_empty() {
+        found.extend(fleet.iter().filter(|it| is_own(it)));
+    }
+    if let [only] = found[..] { Some(only) } else { None }
 }
 
 pub(crate) fn definition_schema() -> Schema {

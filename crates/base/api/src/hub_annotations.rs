@@ -21,10 +21,13 @@ pub const ADOPTED: &str = "kogge.dev/adopted";
 pub const AHEAD_OF_HUB: &str = "kogge.dev/ahead-of-hub";
 /// The fields that a root has taken from Git, as JSON.
 pub const BOOTSTRAP_TAKEN: &str = "kogge.dev/bootstrap-taken";
+/// The kind of the object from which the hub has made this one: an Application of Argo CD, or the
+/// Kustomization that runs it.
+pub const DERIVED_FROM: &str = "kogge.dev/derived-from";
 /// The hash of an instance's manifest.
 pub const INSTANCE_HASH: &str = "kogge.dev/instance-hash";
-/// A hash of the last version of a variant's origin. A user's request or suspension of the variant
-/// stays until the origin changes.
+/// A hash of the object from which the hub has last written this one, such as a variant's origin. A user's
+/// request or suspension stays until that object changes.
 pub const ORIGIN_HASH: &str = "kogge.dev/origin-hash";
 /// The taints that a Cluster has from policies: `KEY:EFFECT=POLICY`, with commas.
 pub const POLICY_TAINTS: &str = "kogge.dev/policy-taints";
@@ -36,11 +39,12 @@ pub const STOPPED_AT: &str = "kogge.dev/stopped-at";
 /// cluster. Earlier releases wrote the name of the request.
 pub const USED_BY: &str = "kogge.dev/used-by";
 
-pub const ALL: [&str; 14] = [
+pub const ALL: [&str; 15] = [
     ADOPTED,
     AHEAD_OF_HUB,
     BOOTSTRAP_FOUND,
     BOOTSTRAP_TAKEN,
+    DERIVED_FROM,
     INSTANCE_HASH,
     INSTANCE_HOME,
     INSTANCE_OF,

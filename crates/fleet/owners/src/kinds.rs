@@ -10,9 +10,12 @@ use std::{
     sync::LazyLock,
 };
 
-use kogge_api::kind::ARTIFACT_GENERATOR;
+use kogge_api::{
+    argo::{APPLICATION, PROJECT, RUN_ON_HUB},
+    kind::ARTIFACT_GENERATOR,
+};
 use kogge_client::Client;
-use kogge_engine::cache::Cache;
+use kogge_engine::cache::{Cache, Object};
 use kogge_model::{ObjectKey, command, object, well_known::DEFINITION_GROUP};
 use serde_json::Value;
 
@@ -54,7 +57,28 @@ pub fn is_served(group: &str, kind: &str) -> bool {
 
 /// Whether the hub itself acts on the objects of this kind.
 pub fn runs_on_hub(cache: &Cache, key: &ObjectKey) -> bool {
-    is_served(&key.group, &key.kind) && !is_left_to_clusters(cache, key)
+    is_served(&key.group, &key.kind) && !is_left_to_clusters(cache, key) || runs_argo(cache, key)
+}
+
+/// Whether this is an Application or an AppProject of Argo CD, and the hub runs those.
+pub fn runs_argo(cache: &Cache, key: &ObjectKey) -> bool {
+    (APPLICATION.matches(key) || PROJECT.matches(key)) && runs_applications(cache)
+}
+
+/// The CRD whose annotation lets the hub run Applications.
+pub fn application_definition() -> ObjectKey {
+    ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", &APPLICATION.qualified_plural())
+}
+
+pub fn runs_applications(cache: &Cache) -> bool {
+    struct Runs;
+    let definition = cache.get(&application_definition());
+    let read = |stored: &Object| is_run_on_hub(&stored.value()).then_some(Runs);
+    definition.is_some_and(|it| it.mentions(RUN_ON_HUB) && it.derive(read).is_some())
+}
+
+pub fn is_run_on_hub(definition: &Value) -> bool {
+    object::annotation(definition, RUN_ON_HUB) == Some("true")
 }
 
 /// The names of the definitions that can replace a built-in kind.

@@ -17,6 +17,8 @@ pub struct Cluster {
     pub name: String,
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
+    /// The URL of its API server. Empty if its agent dials the hub.
+    pub endpoint: String,
     pub provider: String,
     pub region: String,
     pub zones: Vec<String>,

@@ -20,6 +20,7 @@ pub mod cordon;
 pub mod decide;
 pub mod declared;
 pub mod dependencies;
+pub mod destination;
 mod divide;
 pub mod failover;
 pub mod filter;

@@ -290,7 +290,9 @@ impl Policies {
     pub fn select_for_instances(&self, object: &Value) -> Option<Policy> {
         let index = locks::read(&self.for_instances).clone();
         let labels = labels(object);
-        index.select(&template(object, &labels)).filter(|it| names_kind_of(it, object)).cloned()
+        let stored =
+            index.select(&template(object, &labels)).filter(|it| names_kind_of(it, object));
+        kogge_placement::destination::policy(object, stored, &self.all_clusters())
     }
 
     /// See [`follow`].

@@ -32,6 +32,7 @@ pub fn cluster(mut stored: fleet::Cluster) -> Cluster {
         name: stored.metadata.name,
         labels: stored.metadata.labels,
         annotations: stored.metadata.annotations,
+        endpoint: stored.spec.api_endpoint,
         provider: stored.spec.provider,
         region: stored.spec.region,
     }

@@ -10,10 +10,12 @@ use kogge_owners::kinds;
 use kogge_placement::LastPolicy;
 use serde_json::Value;
 
-/// [`bindings::may_be_placed`], without the objects of Flux that this hub runs itself.
+/// [`bindings::may_be_placed`], without the objects of Flux and Argo CD that this hub runs itself.
 pub fn is_template(cache: &Cache, key: &ObjectKey) -> bool {
     let is_optional = kinds::definition_of(&key.group, &key.kind).is_some();
-    bindings::may_be_placed(key) && (!is_optional || kinds::is_left_to_clusters(cache, key))
+    bindings::may_be_placed(key)
+        && (!is_optional || kinds::is_left_to_clusters(cache, key))
+        && !kinds::runs_argo(cache, key)
 }
 
 /// The keys of all templates.

@@ -1,1 +1,13 @@
 //! The meaning of Argo CD's Applications and AppProjects, as rules without IO.
+//!
+//! Reading order: `convert` makes the Kustomization of an Application, with `sources` and `credentials`.
+//! `support` and `project` may stop it, `sync` orders its objects, and `status` reports the result.
+
+pub mod convert;
+pub mod credentials;
+pub mod ignore;
+pub mod project;
+pub mod sources;
+pub mod status;
+pub mod support;
+pub mod sync;

@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, io::Read};
 
 use kogge_fetch::archive::{self, Files};
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    json,
+    yaml::{self, Reading},
+};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -103,6 +106,30 @@ impl Chart {
         });
         let present = self.subcharts()?;
         Ok(all.filter(|it| !present.contains(&it.name)).collect())
+    }
+
+    /// Refuses a lock file that would fetch other dependencies than Chart.yaml has.
+    pub(crate) fn check_lock(&self) -> Result<()> {
+        let Some(lock) = document(&self.files, "Chart.lock")? else { return Ok(()) };
+        if self.missing_dependencies()?.is_empty() {
+            return Ok(());
+        }
+        for wanted in json::items(&self.metadata["dependencies"]) {
+            let given = text(&wanted["version"]);
+            let is_allowed = |version: String| {
+                let range = version::range(&given).ok();
+                let both = range.zip(kogge_git::version_of(&version));
+                version == given || both.is_some_and(|(range, it)| range.matches(&it))
+            };
+            let mut locked = json::items(&lock["dependencies"]).iter();
+            if !locked.any(|it| it["name"] == wanted["name"] && is_allowed(text(&it["version"]))) {
+                let name = text(&wanted["name"]);
+                return Err(Error::Package(format!(
+                    "Chart.lock lacks {name} {given}; run helm dependency update"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// The names of the charts in `charts/`.

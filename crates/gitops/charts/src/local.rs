@@ -37,6 +37,24 @@ impl Source<'_> {
         Ok((Chart::from_files(files)?, None))
     }
 
+    /// Packs the chart in a directory with the dependencies from this source, and fetches nothing.
+    /// The result changes with each file that [`Source::pack`] reads.
+    pub fn pack_local(&self, path: &str) -> Result<Vec<u8>> {
+        let (mut chart, _) = self.chart(path)?;
+        let is_local =
+            |it: &Dependency| it.repository.is_empty() || it.repository.starts_with("file://");
+        self.add_selected(&mut chart, path, is_local)?;
+        Ok(chart.to_archive())
+    }
+
+    /// Packs the chart in a directory after the work of `helm dependency build`.
+    pub fn pack(&self, path: &str) -> Result<Vec<u8>> {
+        let (mut chart, _) = self.chart(path)?;
+        chart.check_lock()?;
+        self.add_dependencies(&mut chart, path)?;
+        Ok(chart.to_archive())
+    }
+
     /// `None` if the path is not a file.
     pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>> {
         match self.root.read(path) {
@@ -48,9 +66,18 @@ impl Source<'_> {
 
     /// Adds the direct dependencies of the chart at `path`, as `helm dependency build` does.
     pub(crate) fn add_dependencies(&self, chart: &mut Chart, path: &str) -> Result<()> {
+        self.add_selected(chart, path, |_| true)
+    }
+
+    fn add_selected(
+        &self,
+        chart: &mut Chart,
+        path: &str,
+        is_selected: fn(&Dependency) -> bool,
+    ) -> Result<()> {
         let mut repositories = BTreeMap::new();
         let mut size = chart.size();
-        for it in chart.missing_dependencies()? {
+        for it in chart.missing_dependencies()?.into_iter().filter(is_selected) {
             let failed =
                 |error| Error::Dependency { name: it.name.clone(), source: Box::new(error) };
             let found = self.dependency(&it, path, &mut repositories).map_err(failed)?;

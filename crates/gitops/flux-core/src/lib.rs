@@ -7,6 +7,7 @@
 //!
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
+pub mod applications;
 pub mod artifacts;
 pub mod bootstrap;
 pub mod caveats;

@@ -21,9 +21,9 @@ use kogge_owners::{kinds, tenancy::Identity};
 use kogge_sync::inventory;
 use serde_json::Value;
 
-use super::{manifest, triggers::Targets};
+use super::{applications, manifest, triggers::Targets};
 
-/// Changes nothing if `writer` is no instance. `source` is the key of its source. Returns the keys
+/// Only converts Applications if `writer` is no instance. `source` is the key of its source. Returns the keys
 /// of the objects that it has left out.
 pub fn adapt(
     hub: &Context,
@@ -31,6 +31,7 @@ pub fn adapt(
     source: &ObjectKey,
     objects: &mut Arc<Vec<RenderedObject>>,
 ) -> Result<Vec<ObjectKey>, String> {
+    let own = applications::convert(hub, writer, objects)?;
     if Instance::of_metadata(&writer.metadata).is_none() {
         return Ok(Vec::new());
     }
@@ -38,13 +39,16 @@ pub fn adapt(
     let mut keys = programs_to_leave_out(writer, objects);
     keys.extend(own_keys(&hub.cache, objects, writer, source));
     let is_left_out = |object: &mut RenderedObject| keys.contains(&ObjectKey::of(&object.value));
-    let left_out = objects.extract_if(.., is_left_out).map(|it| ObjectKey::of(&it.value)).collect();
+    let left_out = objects.extract_if(.., is_left_out).map(|it| ObjectKey::of(&it.value));
+    let left_out = left_out.chain(own).collect();
     if hub.cache.get(source).is_some_and(|it| !it.mentions(INSTANCE_HOME)) {
         for it in objects.iter_mut().filter(|it| it.value["kind"] == "Alert") {
             manifest::add_shared_source(&mut it.value, source);
         }
     }
-    let is_child = |it: &&mut Value| kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it));
+    let is_child = |it: &&mut Value| {
+        kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it)) && !applications::is_parent(it)
+    };
     let children = objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
     make_instances(hub, KUSTOMIZATION, &writer.metadata, &hub.tenants.identity(writer), children)?;
     Ok(left_out)
@@ -91,9 +95,10 @@ pub fn make_instances(
         let key = ObjectKey::of(child);
         let home = if is_trusted { instance.home } else { &key.namespace };
         // Selectors name the present version of a kind.
-        let written = child["apiVersion"].take();
-        let (group, version) = kinds::group_and_version(&key.kind).unwrap_or_default();
-        child["apiVersion"] = format!("{group}/{version}").into();
+        let written = child["apiVersion"].clone();
+        if let Some((group, version)) = kinds::group_and_version(&key.kind) {
+            child["apiVersion"] = format!("{group}/{version}").into();
+        }
         *child = manifest::overridden(child.take(), &hub.fleet.overrides(&key), cluster, home)
             .map_err(|it| format!("{key}: {it}"))?;
         child["apiVersion"] = written;

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::{Message, condition};
+use kogge_api::{Message, argo::Definition, condition};
 use kogge_model::{
-    ObjectKey,
+    ObjectKey, command,
     text::{count, list},
+    well_known::KNOWN_AS,
 };
 use kogge_owners::owner::{Owner, is_owner};
-use kogge_placement::{Cluster, Policy, instances};
+use kogge_placement::{Cluster, Policy, destination, instances};
 use kogge_sync::{
     data::may_be_data,
     gate::{self, Deletion, Request, Wait, approval},
@@ -89,7 +90,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         leaving.into_iter().partition(|it| is_succeeded(seen, it));
     let mut plan = if clusters.is_empty() {
         clusters = std::mem::take(&mut given_up);
-        stay(format!("{policy} selects no cluster"))
+        stay(unknown_destination(seen).unwrap_or_else(|| format!("{policy} selects no cluster")))
     } else {
         let message = format!("{policy} selects {}", count(clusters.len(), "cluster"));
         Plan { message, ..Plan::default() }
@@ -121,6 +122,16 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         && later.is_none()
         && !seen.clusters.iter().any(|it| instances::selects(policy, it, true));
     Plan { clusters, later, is_idle, ..plan }
+}
+
+/// The message about an Application of Argo CD whose cluster is not in the fleet.
+fn unknown_destination(seen: &Observed<'_>) -> Option<String> {
+    let wanted = Definition::of(&seen.parent.stored)?.spec.destination;
+    let name = wanted.cluster();
+    let run = command!("kubectl annotate cluster NAME {}={}", KNOWN_AS, name);
+    destination::find(&wanted, seen.clusters).is_none().then(|| {
+        format!("its destination {name} is not exactly one cluster of the fleet; an admin can run: {run}")
+    })
 }
 
 /// The end of a message, with the clusters that the policy selects in vain.

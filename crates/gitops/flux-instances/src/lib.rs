@@ -5,9 +5,10 @@
 //! in the result of an instance become further instances.
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
-//! `deletion`, `children` (the result of an instance), `departed` (clusters that have left), `triggers` with `pace`,
+//! `deletion`, `children` with `applications` (a result), `departed` (clusters that have left), `triggers` with `pace`,
 //! `switch` (from templates to instances).
 
+pub mod applications;
 pub mod children;
 mod decide;
 mod deletion;

@@ -84,6 +84,10 @@ pub(super) fn redirect(object: &mut Value, from: &ObjectKey, to: &str) {
 
 /// Calls `visit` with each reference to one of the hub's kinds, and with its target.
 fn visit_references(object: &mut Value, mut visit: impl FnMut(&mut Value, &ObjectKey)) {
+    // All clusters share the sources of Applications.
+    if !object["spec"]["application"].is_null() {
+        return;
+    }
     let ObjectKey { kind, namespace, .. } = ObjectKey::of(object);
     for (_, path, within, default) in REFERENCES.iter().filter(|(referrer, ..)| *referrer == kind) {
         for reference in each(object, path).filter_map(|it| it.pointer_mut(within)) {

@@ -23,7 +23,7 @@ use serde_json::Value;
 
 use super::{
     KustomizationController,
-    apply::{Applier, Done, Refused},
+    apply::{Applier, Done, Refused, Rules},
     decide::{Attempt, Outcome, PRUNE_FAILED},
     history::Details,
     inventory::grown,
@@ -34,6 +34,18 @@ const RECONCILIATION_FAILED: &str = "ReconciliationFailed";
 
 /// The time between two attempts on a closed cluster. Its opening starts one at once.
 const WHILE_CLOSED: Duration = Duration::from_mins(5);
+
+/// A render that is ready to be applied.
+pub(super) struct Version<'a> {
+    pub revision: &'a str,
+    pub rendered: &'a [RenderedObject],
+    pub omitted: omissions::Omitted,
+    /// The revision and the spec are applied already, and nobody has asked for this run.
+    pub is_repeated: bool,
+    /// The result of [`prune::is_unchanged`].
+    pub is_unchanged: bool,
+    pub rules: Arc<HealthRules>,
+}
 
 /// A revision whose objects are all applied.
 struct Applied<'a> {
@@ -58,6 +70,9 @@ impl KustomizationController {
         if let Some(message) = spec::unsupported(kustomization).refusal() {
             return Ok(Attempt::failed("", condition::UNSUPPORTED, message));
         }
+        if let Some(attempt) = super::project::refusal(&to, kustomization, "", &[]).await {
+            return Ok(attempt);
+        }
         if let Some(why) = to.unavailable.clone() {
             let attempt = Attempt::blocked("", why.reason, why.message);
             return Ok(Attempt { recheck: Some(Clients::NEXT_TRY), ..attempt });
@@ -73,6 +88,10 @@ impl KustomizationController {
             Ok(ignore) => ignore,
             Err(message) => return Ok(failure("", Refused::Invalid(message))),
         };
+        let application = match Rules::of(kustomization) {
+            Ok(application) => application,
+            Err(message) => return Ok(Attempt::failed("", condition::UNSUPPORTED, message)),
+        };
         let (revision, mut rendered) = match self.render(kustomization).await {
             Ok(found) => found,
             Err(attempt) => return Ok(attempt),
@@ -87,7 +106,14 @@ impl KustomizationController {
             Ok(omitted) => omitted,
             Err(message) => return Ok(Attempt::failed(&revision, reason::BUILD_FAILED, message)),
         };
-        self.drop_finished_jobs(kustomization, &mut rendered);
+        if let Some(attempt) =
+            super::project::refusal(&to, kustomization, &revision, &rendered).await
+        {
+            return Ok(attempt);
+        }
+        if application.is_none() {
+            self.drop_finished_jobs(kustomization, &mut rendered);
+        }
         if let Some(message) = kogge_dns::settings::refusal(rendered.iter().map(|it| &it.value)) {
             return Ok(Attempt::failed(&revision, reason::BUILD_FAILED, message));
         }
@@ -100,34 +126,49 @@ impl KustomizationController {
         let is_unchanged = prune::is_unchanged(kustomization, &revision, !self.memory.has(me));
         let to = self.with_cause(to, kustomization, &revision, &rendered).await;
         let to = to.delivering(rendered.iter().map(|it| &it.value));
-        let applier = Applier { ignore, ..self.applier(me, kustomization, object, to, &revision) };
-        let (refused, mut done) = match applier.apply(&rendered).await {
+        let revision = &revision;
+        let version =
+            Version { revision, rendered: &rendered, omitted, is_repeated, is_unchanged, rules };
+        if let Some(application) = application {
+            return Box::pin(self.sync(to, kustomization, object, version, application)).await;
+        }
+        let applier = Applier { ignore, ..self.applier(me, kustomization, object, to, revision) };
+        self.apply_version(&applier, object, &version).await
+    }
+
+    /// Applies all objects, prunes, and checks the health.
+    pub(super) async fn apply_version(
+        &self,
+        applier: &Applier<'_>,
+        object: &Value,
+        version: &Version<'_>,
+    ) -> Result<Attempt, Error> {
+        let Version { revision, rendered, is_repeated, is_unchanged, .. } = *version;
+        let kustomization = applier.kustomization;
+        let (refused, mut done) = match applier.apply(rendered).await {
             Ok(done) => (None, done),
             Err((refused, done)) => (Some(refused), done),
         };
-        self.report(object, &revision, mem::take(&mut done.events));
+        self.report(object, revision, mem::take(&mut done.events));
         if let Some(refused) = refused.or_else(|| applier.to.breach().map(Refused::Waits)) {
-            return Ok(partly(kustomization, &done, failure(&revision, refused)));
+            return Ok(partly(kustomization, &done, failure(revision, refused)));
         }
         // Not earlier: a cluster that does not answer shows no omissions.
         if let Err(error) = upgrade::remove_mark(&self.hub.client, object).await {
             // The inventory of this run must be stored all the same.
             tracing::warn!(error = error.chain(), "could not remove the mark of an upgrade");
         }
-        done.left_out = omitted.keys;
-        let provided = Box::pin(provide(&applier.to, object, &rendered, &done, is_repeated)).await;
+        done.left_out.clone_from(&version.omitted.keys);
+        let provided = Box::pin(provide(&applier.to, object, rendered, &done, is_repeated)).await;
+        let omitted = version.omitted.condition.clone();
         let caveats =
-            [(condition::FULLY_APPLIED, omitted.condition), (condition::PREREQUISITES, provided)]
-                .into();
-        let applied =
-            Applied { revision: &revision, done: &done, rendered: &rendered, is_unchanged };
-        match self.complete(&applier, kustomization, object, applied, rules).await {
+            [(condition::FULLY_APPLIED, omitted), (condition::PREREQUISITES, provided)].into();
+        let applied = Applied { revision, done: &done, rendered, is_unchanged };
+        match self.complete(applier, kustomization, object, applied, version.rules.clone()).await {
             // The hub's own errors pass at once, and those of a cluster may last.
-            Err(error) if applier.to.is_remote() => Ok(partly(
-                kustomization,
-                &done,
-                failure(&revision, Refused::Invalid(error.chain())),
-            )),
+            Err(error) if applier.to.is_remote() => {
+                Ok(partly(kustomization, &done, failure(revision, Refused::Invalid(error.chain()))))
+            }
             attempt => Ok(Attempt { caveats, ..attempt? }),
         }
     }
@@ -228,7 +269,7 @@ async fn record(
 }
 
 /// The bytes of an object without its stage, which changes with each commit.
-fn content(object: &Value) -> Vec<u8> {
+pub(super) fn content(object: &Value) -> Vec<u8> {
     if object::annotation(object, flux::INSTANCE_STAGE).is_none() {
         return canonical::bytes(object);
     }

@@ -18,9 +18,10 @@ use kogge_flux_sources::source::time_until_fetch;
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
 use kogge_sync::{inventory::refers_to, marks::is_unstaged, pod::runs_once};
+use tokio::task::JoinError;
 
 use super::{
-    KustomizationController,
+    KustomizationController, application,
     decide::Attempt,
     history::needs_commit,
     inventory::entries,
@@ -34,21 +35,30 @@ pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 
 #[derive(Debug)]
 pub(super) struct Failure {
-    reason: &'static str,
+    pub reason: &'static str,
     pub message: Message,
     /// The earliest retry, if a server has failed.
-    retry: Option<Retry>,
+    pub retry: Option<Retry>,
 }
 
 impl Failure {
-    fn new(reason: &'static str, message: impl Into<Message>) -> Self {
+    pub fn new(reason: &'static str, message: impl Into<Message>) -> Self {
         Self { reason, message: message.into(), retry: None }
+    }
+
+    pub fn of_task(error: &JoinError) -> Self {
+        Self::new(reason::BUILD_FAILED, error.to_string())
     }
 }
 
 impl KustomizationController {
     pub(super) fn files(&self, reader: &Kustomization) -> Result<SourceFiles, Unavailable> {
-        SourceFiles::for_reader(&self.hub.cache, &source_of(reader), &reader.metadata)
+        let read = |key| SourceFiles::for_reader(&self.hub.cache, &key, &reader.metadata);
+        let mut files = read(source_of(reader))?;
+        for key in application::further_sources(reader) {
+            files.further.push(read(key)?);
+        }
+        Ok(files)
     }
 
     /// Returns the source's revision and the rendered objects, or the reason why there are none.
@@ -57,7 +67,7 @@ impl KustomizationController {
         kustomization: &Kustomization,
     ) -> Result<(String, Rendered), Attempt> {
         let source = self.files(kustomization).map_err(without_files)?;
-        let revision = source.artifact.revision.clone();
+        let revision = source.revisions();
         self.await_dependencies(kustomization, &revision).await?;
         match self.build_as_written(kustomization, source).await {
             Ok(rendered) => Ok((revision, rendered)),
@@ -131,8 +141,9 @@ impl KustomizationController {
     async fn read_commit(&self, kustomization: &Kustomization, revision: &str) -> Option<Commit> {
         let git = self.git.clone();
         let source = self.files(kustomization).ok();
-        let source = source.filter(|it| it.artifact.revision == revision)?;
-        tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
+        let source = source.filter(|it| it.revisions() == revision)?;
+        let read = move || source.all().find_map(|it| it.commit(&git));
+        tokio::task::spawn_blocking(read).await.ok()?
     }
 
     /// The objects that another Kustomization has in Git now. `None` if it cannot be built.
@@ -197,8 +208,8 @@ impl KustomizationController {
         source: SourceFiles,
         mut options: Options,
     ) -> Result<Rendered, Failure> {
+        let sources: Vec<&str> = source.all().flat_map(SourceFiles::namespaces).collect();
         if matches!(options.decryption, Decryption::With(_) | Decryption::Masked(_)) {
-            let sources: Vec<&str> = source.namespaces().collect();
             let identity =
                 destination::cloud::identity(&self.hub, &as_reader(kustomization), &sources).await;
             options.decryption.use_identity(identity);
@@ -209,28 +220,33 @@ impl KustomizationController {
         let allowed = self.hub.tenants.limits_of_kustomization(kustomization).sources();
         // The hub can only check the URLs that it fetches itself.
         let is_trusted =
-            source.namespaces().all(|it| shared(it) == Access::Machine) && !allowed.is_limited();
+            sources.iter().all(|it| shared(it) == Access::Machine) && !allowed.is_limited();
         let access =
             if is_trusted && !self.git.is_untrusted { Access::Machine } else { Access::Network };
         let remote_bases = self.hub.tenants.remote_bases();
         let owner = kustomization.metadata.namespace.clone();
         let key = KUSTOMIZATION.key(&owner, &kustomization.metadata.name);
         let quota = Some(self.git.disk.account(&key, self.hub.tenants.storage_for(access)) as _);
-        let ignore = source.ignore.clone();
-        let options = Options { access, remote_bases, allowed, owner, quota, ignore, ..options };
+        let options = Options { access, remote_bases, allowed, owner, quota, ..options };
+        if let Some(it) = kustomization.spec.application().map_err(|it| failure(&it.into()))? {
+            return Box::pin(self.build_application(kustomization, it, source, options)).await;
+        }
+        let options = Options { ignore: source.ignore.clone(), ..options };
         let git = self.git.clone();
         let path = within_source(&kustomization.spec.path).to_owned();
         let writer = kustomization.clone();
         let rendered = tokio::task::spawn_blocking(move || {
-            let tree = source.tree(&git, &path).map_err(|error| match error {
-                Unavailable::Unreadable(message) => Failure::new(reason::BUILD_FAILED, message),
-                other => Failure::new(reason::ARTIFACT_FAILED, other.message()),
-            })?;
+            let tree = source.tree(&git, &path).map_err(without_tree)?;
             render_tree(&git, &tree, &writer, options).map_err(|it| failure(&it))
         });
-        rendered
-            .await
-            .unwrap_or_else(|error| Err(Failure::new(reason::BUILD_FAILED, error.to_string())))
+        rendered.await.map_err(|it| Failure::of_task(&it))?
+    }
+}
+
+pub(super) fn without_tree(error: Unavailable) -> Failure {
+    match error {
+        Unavailable::Unreadable(message) => Failure::new(reason::BUILD_FAILED, message),
+        other => Failure::new(reason::ARTIFACT_FAILED, other.message()),
     }
 }
 

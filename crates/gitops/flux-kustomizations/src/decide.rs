@@ -7,7 +7,7 @@ use kogge_api::{
     Condition, ConditionStatus, Message, condition, find_condition,
     flux::{
         Applied, ClusterLabels, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
-        KustomizationStatus, OpenRequest,
+        KustomizationStatus, OpenRequest, SyncStatus,
     },
     reason, set_condition,
 };
@@ -66,6 +66,8 @@ pub(super) struct Attempt {
     pub overlap: Option<String>,
     /// The condition about objects that no cluster can get.
     pub unplaceable: Option<Condition>,
+    /// The new `status.sync` of an Application.
+    pub sync: Option<SyncStatus>,
     pub caveats: Caveats,
     pub details: Details,
 }
@@ -140,6 +142,7 @@ impl Attempt {
             warning: None,
             overlap: None,
             unplaceable: None,
+            sync: None,
             caveats: Caveats::new(),
             details: Details::default(),
         }
@@ -173,6 +176,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
         status.open_request.clone_from(&attempt.open_request);
     }
     status.applied = attempt.applied.clone().or(status.applied);
+    status.sync = attempt.sync.clone().or(status.sync);
     if matches!(attempt.outcome, Outcome::Applied { .. }) {
         status.last_applied_revision.clone_from(&attempt.revision);
         status.last_applied_origin_revision.clone_from(&attempt.origin_revision);
@@ -280,6 +284,7 @@ fn other_conditions(outcome: &Outcome) -> Vec<(&'static str, Holds)> {
             reason:
                 reason @ (condition::UNSUPPORTED
                 | reason::ACCESS_DENIED
+                | reason::SYNC_FAILED
                 | reason::INVALID_CEL_EXPRESSION),
             ..
         } => {

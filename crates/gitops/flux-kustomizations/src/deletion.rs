@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kogge_api::{
-    flux::{InventoryEntry, Kustomization},
+    flux::{InventoryEntry, Kustomization, SyncPart},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_client::Error;
@@ -26,6 +26,7 @@ use super::{
     prune::{Pruned, Step, deletes_objects},
     pruning::Decided,
     sandbox::Setting,
+    syncing,
 };
 
 const TERMINATION_TIMEOUT: &str = "TerminationTimeout";
@@ -64,9 +65,10 @@ impl KustomizationController {
         if !kustomization.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER) {
             return Ok(None);
         }
+        let kustomization = &syncing::with_hook_objects(kustomization);
         if deletes_objects(&kustomization.spec)
             && !removal::keeps_objects(&self.hub, &Owner::of(object.clone()))
-            && let Some(again) = self.remove_all(me, kustomization, object).await?
+            && let Some(again) = Box::pin(self.remove_all(me, kustomization, object)).await?
         {
             return Ok(Some(again));
         }
@@ -99,6 +101,11 @@ impl KustomizationController {
             }
             Err(Stop::Failed(error)) if to.is_remote() => error,
             Err(Stop::Failed(error)) => return Err(error),
+            Ok(None) => {
+                let hooks =
+                    self.run_delete_hooks(&to, kustomization, object, SyncPart::PostDelete, false);
+                return Box::pin(hooks).await;
+            }
             Ok(again) => return Ok(again),
         };
         if to.gives_up(&kustomization.metadata, error.is_forbidden()).await {
@@ -129,6 +136,9 @@ impl KustomizationController {
         }
         let mut plan = last_prune(to, decided);
         applier.spare_needed(&mut plan);
+        if let Some(again) = self.prepare_application(applier, &mut plan, object).await? {
+            return Ok(Some(again));
+        }
         let missing = applier.cannot_prune(&plan).await?;
         if !to.is_remote() && self.lost_its_rights(&to.identity, missing.is_some()) {
             if !plan.delete.is_empty() {
@@ -176,6 +186,35 @@ impl KustomizationController {
             Some(why) => Err(removal::wait(me, &why).into()),
             None => Ok(None),
         }
+    }
+
+    /// Obeys the option `Delete` of an Application, and runs its hooks. Returns the time until the next check
+    /// while they run.
+    async fn prepare_application(
+        &self,
+        applier: &Applier<'_>,
+        plan: &mut Pruned,
+        object: &Value,
+    ) -> Result<Requeue, Stop> {
+        let Applier { me, to, owner, kustomization, .. } = applier;
+        let Some(options) = syncing::options_of(kustomization) else { return Ok(None) };
+        plan.delete.retain(|entry| {
+            let live = inventory::key(entry).and_then(|key| to.value(&key)).unwrap_or_default();
+            !options.of_object(&live).has("Delete", "false")
+        });
+        let deletion = gate::Deletion {
+            unasked: applier.unconfirmed(plan, "Delete"),
+            is_approved: owner.is_approved(),
+            commands: vec![("delete it", gate::approval(me))],
+            ..gate::Deletion::default()
+        };
+        to.hold(deletion).map_or(Ok(()), Err)?;
+        // After a rename the objects keep running, and a hook must not clean up after them.
+        let mut passed_on = plan.hand_over.iter().filter_map(|(entry, _)| inventory::key(entry));
+        let is_renamed = passed_on.any(|key| !key.is_namespace() && !key.is_definition());
+        let hooks =
+            self.run_delete_hooks(to, kustomization, object, SyncPart::PreDelete, is_renamed);
+        Ok(Box::pin(hooks).await?)
     }
 
     /// Whether the objects can no longer be deleted: the ServiceAccount does not exist, or its

@@ -99,7 +99,7 @@ impl KustomizationController {
 
     /// The stages of two owners may give them different revisions of one source.
     fn revision_for(&self, reader: &Kustomization) -> Option<String> {
-        self.files(reader).ok().map(|source| source.artifact.revision)
+        self.files(reader).ok().map(|source| source.revisions())
     }
 
     /// A suspended Kustomization counts too, since it applies its objects when it is resumed.
@@ -114,8 +114,7 @@ impl KustomizationController {
         else {
             return Contents::Owned;
         };
-        if !source.has_includes
-            && has_current_inventory(other, kustomization, &source.artifact.revision)
+        if !source.has_includes && has_current_inventory(other, kustomization, &source.revisions())
         {
             return Contents::Owned;
         }

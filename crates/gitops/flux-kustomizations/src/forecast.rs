@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::{
     KustomizationController, inventory,
     marks::{self, Treatment},
+    omissions,
     pruning::is_own,
 };
 
@@ -37,7 +38,9 @@ impl KustomizationController {
         }
         let to = Destination::open_to_read(&self.hub, instance.into()).await;
         let files = self.files(instance).map_err(|it| it.to_string())?;
-        let built = self.build(instance, files).await.map_err(|it| it.message)?;
+        let mut built = self.build(instance, files).await.map_err(|it| it.message)?;
+        omissions::drop_argo_cd(instance, &mut built);
+        super::syncing::drop_hooks(instance, &mut built);
         let rendered = built.iter().map(|it| it.value.clone());
         let (children, objects): (_, Vec<_>) =
             rendered.partition(|it| to.is_child(&ObjectKey::of(it)));

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 /// The longest quoted message of an object, in characters. Without a limit, two Kustomizations that
 /// wait for each other would quote and trigger each other for ever.
-const MAX_QUOTED: usize = 1_000;
+pub(super) const MAX_QUOTED: usize = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Health {

@@ -14,6 +14,8 @@ pub(super) struct Item {
     pub value: Value,
     /// The paths of `spec.ignore` for this object.
     pub ignored: Vec<String>,
+    /// The field managers whose changes an Application ignores.
+    pub ignored_managers: Vec<String>,
     /// Names the object in messages: `Deployment shop/web (manifests/web.yaml:3)`.
     pub place: String,
 }
@@ -25,6 +27,7 @@ impl Item {
             key: ObjectKey::of(&value),
             resource,
             ignored: ignore.paths(&value),
+            ignored_managers: Vec::new(),
             value,
             place: place(rendered),
         }

@@ -2,12 +2,13 @@
 //!
 //! Reading order: this file starts and reports an attempt, which `attempt` makes. `spec`, `dependencies`,
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals` and `memory`
-//! those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
+//! those of an object. `build` reads Git, with `application` for Argo CD, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
 //! `pruning` carries out `prune` with `elsewhere`, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
-//! `root` reads the settings that Git has for a root, and `omissions` with `unknown_fields` leaves parts out.
+//! `syncing` has the waves and the hooks of an Application. `root` reads the settings that Git has for a root, and `omissions` with `unknown_fields` leaves parts out.
 
+mod application;
 mod apply;
 mod attempt;
 mod build;
@@ -27,6 +28,7 @@ mod masking;
 mod memory;
 mod omissions;
 mod planned_prune;
+mod project;
 mod prune;
 mod pruning;
 mod report;
@@ -36,6 +38,7 @@ mod rivals;
 mod root;
 mod sandbox;
 mod spec;
+mod syncing;
 mod triggers;
 mod turns;
 mod unknown_fields;
@@ -47,7 +50,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{flux::Kustomization, kind::KUSTOMIZATION, reason};
+use kogge_api::{approval::APPROVE_SYNC, flux::Kustomization, kind::KUSTOMIZATION, reason};
 use kogge_apiserver::request_id;
 use kogge_client::Error;
 use kogge_engine::{
@@ -77,7 +80,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use self::{
-    apply::Applier,
+    apply::{Applier, Scope},
     changes::PendingChanges,
     decide::{Attempt, requeue_after},
     inventory::entries,
@@ -193,7 +196,10 @@ impl KustomizationController {
         self.hub.restored.record_run(key, attempt.outcome.obstacle());
         self.hub.creations.release(key);
         if attempt.used_approval {
-            self.remove_approval(key).await?;
+            self.remove_approval(key, well_known::APPROVE_DELETIONS).await?;
+        }
+        if syncing::has_spent_approval(kustomization, &attempt) {
+            self.remove_approval(key, APPROVE_SYNC).await?;
         }
         let again =
             caveats::next_run(&attempt.caveats, requeue_after(&kustomization.spec, &attempt));
@@ -235,16 +241,18 @@ impl KustomizationController {
             request: request::of(&self.hub, &owner),
             owner,
             ignore: IgnoreRules::default(),
+            application: None,
+            scope: Scope::Whole,
             already_applied,
             is_same_revision: kustomization.status.last_attempted_revision == revision,
             departed: OnceLock::new(),
         }
     }
 
-    /// Removes the approval, which was for the present deletions and not for later ones.
-    async fn remove_approval(&self, key: &ObjectKey) -> Result<(), Error> {
+    /// Removes an approval, which was for the present change and not for later ones.
+    async fn remove_approval(&self, key: &ObjectKey, annotation: &str) -> Result<(), Error> {
         let resource = KUSTOMIZATION.resource();
-        let gone = json!({"metadata": {"annotations": {well_known::APPROVE_DELETIONS: null}}});
+        let gone = json!({"metadata": {"annotations": {annotation: null}}});
         let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
         merged.await.map(|_| ())
     }
@@ -299,6 +307,7 @@ impl Controller for KustomizationController {
             self.memory.forget_all(key);
             self.hub.creations.release(key);
             self.changes.clear(key);
+            kogge_argo_render::Store::forget(&self.git.charts, key);
             return Ok(None);
         };
         let Ok(it) = serde_json::from_value::<Kustomization>(owner.clone()) else {

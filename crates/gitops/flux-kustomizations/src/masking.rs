@@ -23,6 +23,7 @@ use serde_json::Value;
 
 use super::{
     KustomizationController,
+    application::further_sources,
     build::{Failure, Rendered, failure},
     source_of,
     spec::render_options,
@@ -111,7 +112,9 @@ impl KustomizationController {
     fn stored(&self, planned: &Kustomization) -> Option<(Kustomization, SourceFiles)> {
         let it = self.find(&planned.metadata.namespace, &planned.metadata.name);
         let it = it.filter(|it| self.may_use_source(it))?;
-        let source = SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?;
+        let newest = |key: &ObjectKey| SourceFiles::of(&self.hub.cache, key).ok();
+        let mut source = newest(&source_of(&it))?;
+        source.further = further_sources(&it).iter().map(newest).collect::<Option<_>>()?;
         Some((it, source))
     }
 

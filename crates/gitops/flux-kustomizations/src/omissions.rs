@@ -7,6 +7,7 @@ use kogge_api::{
     flux::{INSTANCE_OF, Instance, Kustomization},
     kind::HELM_RELEASE,
 };
+use kogge_argo_render::installation;
 use kogge_client::Fault;
 use kogge_engine::cache::Cache;
 use kogge_flux_core::artifacts::git::Git;
@@ -23,7 +24,7 @@ use kogge_git::{BuildError, Options, RenderedObject, Tree};
 use kogge_model::{ObjectKey, object, text::list};
 use kogge_sync::inventory;
 
-use super::{build::Rendered, source_of, unknown_fields};
+use super::{application, build::Rendered, source_of, unknown_fields};
 
 const OBJECTS_LEFT_OUT: &str = "ObjectsLeftOut";
 const ONLY_ROOTS: &str = "it selects other files than the hub's source, which only the directory of the \
@@ -88,6 +89,9 @@ pub(super) async fn prepare(
             by_reason.entry(why).or_default().push(key);
         }
     }
+    for key in application::held(kustomization, rendered) {
+        by_reason.entry(installation::why_held()).or_default().push(key);
+    }
     let fields = unknown_fields::drop_all(to, rendered).await;
     if by_reason.is_empty() && fields.is_empty() {
         return Ok(Omitted { keys, condition: None });
@@ -134,6 +138,14 @@ pub(super) fn drop_second_flux(hub: &Context, instance: &Kustomization, rendered
     };
     if !may_install(hub, instance) {
         Arc::make_mut(rendered).retain(|it| !is_held(it));
+    }
+}
+
+/// Leaves Argo CD itself out of the plan of an Application, as [`prepare`] does in its run.
+pub(super) fn drop_argo_cd(instance: &Kustomization, rendered: &mut Rendered) {
+    let held = application::held(instance, rendered);
+    if !held.is_empty() {
+        Arc::make_mut(rendered).retain(|it| !held.contains(&ObjectKey::of(&it.value)));
     }
 }
 

@@ -35,6 +35,7 @@ use super::{
     inventory, marks, owner,
     prune::{self, Pruned, Step, left_git},
     sandbox::Setting,
+    syncing,
 };
 
 const HANDED_OVER: &str = "HandedOver";
@@ -114,10 +115,15 @@ impl KustomizationController {
         keep_used_namespaces(&applier.to, &mut steps).await;
         let mut plan = prune::plan(kustomization, rendered, steps);
         applier.spare_needed(&mut plan);
-        let deletion = Deletion {
+        plan.unasked = plan.unasked.take().or_else(|| applier.unconfirmed(&plan, "Prune"));
+        let mut deletion = Deletion {
             content: defined_content(&applier.to, &plan.delete).await,
             ..prune::deletion(kustomization, rendered, &plan, is_unchanged)
         };
+        let allows_empty = applier.application.as_ref().is_some_and(|it| it.policy.allows_empty);
+        if allows_empty && rendered.is_empty() && !is_unchanged {
+            deletion.excess = None;
+        }
         // The user has seen only the wait, so the other guards ask again.
         let deletion = Deletion { is_approved: deletion.is_approved && !ends_wait, ..deletion };
         let plan = match applier.to.hold(deletion) {
@@ -233,6 +239,16 @@ impl KustomizationController {
 }
 
 impl Applier<'_> {
+    /// Names an object of a plan that has `confirm` in Argo CD's option `Prune` or `Delete`.
+    pub(super) fn unconfirmed(&self, plan: &Pruned, option: &str) -> Option<String> {
+        let options = syncing::options_of(self.kustomization)?;
+        let asks = |key: &ObjectKey| {
+            self.to.value(key).is_some_and(|live| options.of_object(&live).has(option, "confirm"))
+        };
+        let key = plan.delete.iter().filter_map(inventory::key).find(asks)?;
+        Some(format!("{key} has the sync option {option}=confirm"))
+    }
+
     /// Takes the objects that [go last](last) out of the deletions of a plan.
     pub(super) fn spare_needed(&self, plan: &mut Pruned) {
         if self.to.is_remote() || !request::is_from_git(&self.request) {
@@ -258,6 +274,15 @@ impl Applier<'_> {
         let mut all: Vec<_> =
             entries.iter().filter_map(|it| Some((inventory::key(it)?, it))).collect();
         all.sort_by_key(|(key, _)| std::cmp::Reverse(order::stage(&key.group, &key.kind)));
+        let options = syncing::options_of(self.kustomization);
+        if options.is_some() {
+            let wave =
+                |key: &ObjectKey| self.to.value(key).map_or(0, |it| kogge_argo::sync::wave(&it));
+            // A Namespace or a definition would be kept for the objects of an earlier wave.
+            let is_container = |key: &ObjectKey| key.is_namespace() || key.is_definition();
+            all.sort_by_cached_key(|(key, _)| (is_container(key), std::cmp::Reverse(wave(key))));
+        }
+        let propagation = options.and_then(|it| it.propagation());
         let mut result = Deleted::default();
         for (key, entry) in all {
             self.memory.forget(self.me, &key);
@@ -271,7 +296,8 @@ impl Applier<'_> {
             let resource = self.to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
             request::announce(&self.to, &self.request, &live);
             let uid = Some(object::uid(&live).to_owned());
-            let options = DeleteOptions { uid, ..DeleteOptions::default() };
+            let propagation = propagation.filter(|_| !self.to.is_on_hub(&key));
+            let options = DeleteOptions { uid, propagation, ..DeleteOptions::default() };
             match admitted
                 .client_to_remove(&key)
                 .delete(&resource, &key.namespace, &key.name, &options)

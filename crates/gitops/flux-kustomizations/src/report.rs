@@ -27,7 +27,7 @@ impl KustomizationController {
     /// The commit that an OCI artifact was built from, or `""`.
     pub(super) fn origin_revision(&self, kustomization: &Kustomization, revision: &str) -> String {
         let source = self.files(kustomization).ok();
-        let source = source.filter(|it| it.artifact.revision == revision);
+        let source = source.filter(|it| it.revisions() == revision);
         source.map(|it| it.origin_revision().to_owned()).unwrap_or_default()
     }
 

@@ -73,7 +73,9 @@ impl KustomizationController {
     }
 
     pub(super) fn may_use_source(&self, kustomization: &Kustomization) -> bool {
-        self.may_refer_to(kustomization, &source_of(kustomization).namespace)
+        let further = super::application::further_sources(kustomization);
+        let mut sources = further.into_iter().chain([source_of(kustomization)]);
+        sources.all(|it| self.may_refer_to(kustomization, &it.namespace))
     }
 
     fn may_refer_to(&self, kustomization: &Kustomization, namespace: &str) -> bool {

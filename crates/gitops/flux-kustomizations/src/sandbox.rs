@@ -19,7 +19,8 @@ use kogge_model::{ObjectKey, chain, object, secrets::holds_secrets};
 use serde_json::{Value, json};
 
 use super::{
-    GROUP, KustomizationController, decide::Outcome, masking::mask, omissions, source_of, spec,
+    GROUP, KustomizationController, application, decide::Outcome, masking::mask, omissions,
+    source_of, spec,
 };
 
 /// The reason why a Kustomization would not apply or prune everything.
@@ -56,14 +57,15 @@ impl KustomizationController {
         self.git.is_untrusted = true;
     }
 
-    /// Each Kustomization with its source.
+    /// Each Kustomization with each of its sources.
     pub fn sources(&self) -> Vec<(ObjectKey, ObjectKey)> {
-        let with_source = |key: ObjectKey| {
-            let source = source_of(&self.find(&key.namespace, &key.name)?);
-            Some((key, source))
+        let with_sources = |key: ObjectKey| {
+            let it = self.find(&key.namespace, &key.name)?;
+            let sources = [source_of(&it)].into_iter().chain(application::further_sources(&it));
+            Some(sources.map(move |source| (key.clone(), source)))
         };
         let all = self.hub.cache.all(GROUP, "Kustomization");
-        all.into_iter().filter_map(|(key, _)| with_source(key)).collect()
+        all.into_iter().filter_map(|(key, _)| with_sources(key)).flatten().collect()
     }
 
     /// The Kustomizations that read variables or keys from one of these objects.
@@ -90,7 +92,7 @@ impl KustomizationController {
                 "the hub blocks references to other namespaces".to_owned(),
             ));
         }
-        let source = self.files(instance).map_err(|it| Obstacle::Waits(it.to_string()))?;
+        let source = self.planned_files(instance).map_err(|it| Obstacle::Waits(it.to_string()))?;
         let mut instance = instance.clone();
         let decrypts = instance.spec.rest.remove("decryption").is_some();
         let inputs = Cache::default();
@@ -108,14 +110,21 @@ impl KustomizationController {
         let refuse = if is_whole { Obstacle::Fails } else { Obstacle::Waits };
         let options = spec::render_options(&instance, &inputs).map_err(|it| refuse(chain(&it)))?;
         let decryption = if decrypts { Decryption::Keep } else { Decryption::Refuse };
+        instance.metadata.annotations.insert(application::PLANNED.to_owned(), String::new());
         let built = self.build_with(&instance, source, Options { decryption, ..options }).await;
-        let mut objects = built.map_err(|it| refuse(it.message.text))?;
+        instance.metadata.annotations.remove(application::PLANNED);
+        let is_application = application::is_application(&instance);
+        let mut objects = built.map_err(|failure| match failure.reason {
+            reason::ARTIFACT_FAILED if is_application => Obstacle::Waits(failure.message.text),
+            _ => refuse(failure.message.text),
+        })?;
         // Flux's own objects stay in the render if the instance has applied them.
         let stored = self.find(&instance.metadata.namespace, &instance.metadata.name);
         instance.status.inventory = stored.and_then(|it| it.status.inventory);
         children::adapt(&self.hub, &instance, &source_of(&instance), &mut objects)
             .map_err(refuse)?;
         omissions::drop_second_flux(&self.hub, &instance, &mut objects);
+        omissions::drop_argo_cd(&instance, &mut objects);
         self.drop_finished_jobs(&instance, &mut objects);
         Ok(Arc::unwrap_or_clone(objects).into_iter().map(|it| it.value).collect())
     }
@@ -153,7 +162,7 @@ impl KustomizationController {
             _ => return None,
         }
         if it.metadata.deletion_timestamp.is_some() {
-            return self.finish(key, &it, &object).await.err().map(failed);
+            return Box::pin(self.finish(key, &it, &object)).await.err().map(failed);
         }
         if it.spec.suspend {
             return Some(Obstacle::Waits("it is suspended, so it applies nothing".to_owned()));

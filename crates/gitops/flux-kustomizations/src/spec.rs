@@ -12,7 +12,12 @@ use kogge_model::{ObjectKey, well_known::KUSTOMIZATION_NAME};
 use serde_json::{Value, json};
 
 pub(super) fn unsupported(kustomization: &Kustomization) -> Unsupported {
-    Unsupported::of_running(&as_reader(kustomization))
+    let mut found = Unsupported::of_running(&as_reader(kustomization));
+    let has = |field| kustomization.spec.rest.contains_key(field);
+    if has("sources") && !has("application") {
+        found.blocking.push("spec.sources without spec.application".to_owned());
+    }
+    found
 }
 
 /// The fields that decide on the inputs and the identities of a Kustomization.

@@ -25,12 +25,12 @@ use kogge_flux_core::{
     destination::inputs,
 };
 use kogge_flux_sources::source;
-use kogge_model::{ObjectKey, locks, well_known::KUSTOMIZATION_NAME};
+use kogge_model::{ObjectKey, locks, object::text, well_known::KUSTOMIZATION_NAME};
 use serde::Deserialize;
 use tokio::{sync::OnceCell, time::Instant};
 
 use super::{
-    dependencies, owner, source_of, spec,
+    application, dependencies, owner, source_of, spec,
     turns::{Candidate, delays},
 };
 
@@ -144,8 +144,9 @@ impl State {
             spec::inputs(&it).into_iter().flat_map(|key| inputs::on_hub(&it.metadata, &key));
         let dependencies = it.spec.depends_on.iter().map(|on| dependencies::key(&it, on));
         let references = dependencies.chain([source_of(&it)]).chain(inputs);
-        self.references.set(key, references.collect());
-        self.paths.insert(key.clone(), it.spec.path);
+        self.references.set(key, references.chain(application::inputs(&it)).collect());
+        let first = it.spec.rest.get("application").map(|it| text(it, "/spec/source/path"));
+        self.paths.insert(key.clone(), first.unwrap_or(&it.spec.path).to_owned());
     }
 
     /// Returns whether the change of a source matters to its users. A request to fetch does not.

@@ -177,7 +177,7 @@ pub(super) async fn health_rules(
 }
 
 /// A tenant's expressions may take seconds, which must not stop the hub's other tasks.
-async fn blocking<T: Send + 'static>(
+pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Error> {
     tokio::task::spawn_blocking(work).await.map_err(|error| Error {

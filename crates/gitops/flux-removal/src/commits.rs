@@ -28,9 +28,17 @@ impl Source {
         }
     }
 
-    /// Whether one commit reaches both sources.
+    /// Whether one commit may reach both sources. `HEAD` may be any branch.
     pub fn shares_commits(&self, other: &Self) -> bool {
-        self.key == other.key || self.follows.is_some() && self.follows == other.follows
+        let may_be_one = |own: &Value, theirs: &Value| {
+            own == theirs || own["name"] == "HEAD" && theirs["branch"].is_string()
+        };
+        let both = self.follows.as_ref().zip(other.follows.as_ref());
+        self.key == other.key
+            || both.is_some_and(|((repository, own), (their_repository, theirs))| {
+                repository == their_repository
+                    && (may_be_one(own, theirs) || may_be_one(theirs, own))
+            })
     }
 
     /// Whether this source has yet to fetch the commit that `other` has.
@@ -46,8 +54,9 @@ impl Source {
         self.fetched_at().filter(|_| is_same && other.fetched_at() >= Some(since))
     }
 
+    /// The commit, without the name of its reference.
     fn revision(&self) -> Option<&str> {
-        self.artifact.as_ref().map(|artifact| artifact.revision.as_str())
+        self.artifact.as_ref()?.revision.rsplit('@').next()
     }
 
     fn fetched_at(&self) -> Option<Timestamp> {
@@ -61,6 +70,7 @@ fn followed(source: &Value) -> Option<(String, Value)> {
     let repository = sources::repository(source["spec"]["url"].as_str()?);
     let reference = &source["spec"]["ref"];
     let branch = object::text(reference, "/name").strip_prefix("refs/heads/");
+    let branch = branch.or(reference["branch"].as_str().filter(|it| reference["tag"] == *it));
     Some((repository, branch.map_or_else(|| reference.clone(), |name| json!({"branch": name}))))
 }
 
@@ -81,6 +91,8 @@ mod tests {
             of("https://git.example/team/shop/", &json!({"name": "refs/heads/main"})),
             plain
         );
+        let either = json!({"branch": "main", "tag": "main"});
+        assert_eq!(of("https://git.example/team/shop", &either), plain);
         assert_ne!(of("https://git.example/team/other", &main), plain);
         assert_ne!(of("https://git.example/team/shop", &json!({"branch": "next"})), plain);
         assert_ne!(of("file:///one", &main), of("file:///two", &main));

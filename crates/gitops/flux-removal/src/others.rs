@@ -57,7 +57,9 @@ pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<O
     if matches!(owner.place, Place::KubeConfig { .. }) {
         return all;
     }
-    for other in others_at(hub, owner, &Place::Hub).iter().filter(|it| search.counts(it)) {
+    let mut on_hub = others_at(hub, owner, &Place::Hub);
+    on_hub.extend(writers_of_applications(hub, &on_hub, &owner.place));
+    for other in on_hub.iter().filter(|it| search.counts(it)) {
         // The hub has the owners of all tenants. None of them can take another one's templates.
         let is_foreign = search.is_foreign(other);
         if is_parent(hub, &other.stored) {
@@ -68,6 +70,16 @@ pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<O
         }
     }
     all
+}
+
+/// The instances of other clusters that write these parents. Like an owner on the hub, they can bring any
+/// cluster a new one.
+fn writers_of_applications(hub: &Context, on_hub: &[Owner], own: &Place) -> Vec<Owner> {
+    let parents = on_hub.iter().filter(|it| !it.stored["spec"]["application"].is_null());
+    let keys: BTreeSet<_> =
+        parents.filter_map(|it| lineage::kustomization_of(&it.stored)).collect();
+    let writers = keys.iter().filter_map(|key| Owner::find(&hub.cache, key));
+    writers.filter(|it| it.instance().is_some() && it.place != *own).collect()
 }
 
 struct Search<'a> {
@@ -91,7 +103,7 @@ impl Search<'_> {
             run: self.run_of(other),
             delay: self.delay_of(other, source.as_ref()),
             is_suspended: other.spec.suspend,
-            is_writer: self.request.writers.contains(&named(&other.key)),
+            is_writer: self.request.writers.contains(&named(&other.key)) && self.follows_writers(),
         };
         let is_behind = lag.is_behind(lag.is_writer && self.is_deleted_by_hand());
         // A commit may move a PVC to an owner that has no object in its namespace yet.
@@ -107,6 +119,12 @@ impl Search<'_> {
                 || other.objects().any(|key| is_owner(&key)),
             is_writer: lag.is_writer,
         }
+    }
+
+    /// Whether the request has passed the owner's writers. An Application of Argo CD has a source and often
+    /// a cluster of its own, so a commit may reach it first.
+    fn follows_writers(&self) -> bool {
+        self.request.is_deletion || self.owner.stored["spec"]["application"].is_null()
     }
 
     /// An owner on the hub, which can bring a cluster templates or parents.

@@ -2,9 +2,10 @@
 //!
 //! Reading order: `flux-core`, then `flux-sources`, `flux-kustomizations`, `flux-releases`, `flux-instances`
 //! and `flux-removal`. This crate adds the parts that span them: `generator` combines sources,
-//! `notification` has webhooks and alerts, and `preview` renders for plans. [`Fleet`] is all that they need
+//! `notification` has webhooks and alerts, `applications` has those of Argo CD, and `preview` renders for plans. [`Fleet`] is all that they need
 //! of policies and clusters.
 
+mod applications;
 mod generator;
 mod notification;
 pub mod preview;
@@ -60,6 +61,8 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     start.add(LeftController(hub.clone()));
     start.add(VariantController(hub.clone()));
     start.add(CopyController(hub.clone()));
+    start.add(applications::ApplicationController(hub.clone()));
+    start.add(applications::SourcesController::new(hub.clone()));
     start.add(KustomizationController::new(hub, git));
     webhooks
 }

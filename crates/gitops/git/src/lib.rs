@@ -12,6 +12,7 @@
 
 mod assemble;
 mod changes;
+mod checkout;
 mod compose;
 mod directory;
 mod error;
@@ -48,8 +49,8 @@ pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
 pub use render::{
     BuildError, Confined, Decryption, DecryptionKeys, KUSTOMIZATIONS, Lookup, Options,
-    RenderedObject, Renderer, Start, Variables, add_keys, render, render_chart_output,
-    try_system_calls,
+    RenderedObject, Renderer, Start, Variables, add_keys, finish_objects, read_kustomization,
+    render, render_chart_output, run_offline, try_system_calls,
 };
 pub use repository::{Commit, Repository};
 pub use services::GitHubApp;

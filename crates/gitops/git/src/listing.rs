@@ -10,13 +10,14 @@ use crate::source::{ChildKind, Node, Source};
 use crate::tree::Tree;
 
 /// The most entries of a listing. A few small trees can describe billions of files.
-const MAX_ENTRIES: usize = 200_000;
+pub(crate) const MAX_ENTRIES: usize = 200_000;
 /// The most bytes that [`Tree::list`] holds in memory.
 const MAX_BYTES: usize = 100 << 20;
 
 impl Tree {
     /// Reads all files below the directory, by their path from it. Leaves out the files that
-    /// `.sourceignore` and the patterns `ignore` exclude. Follows symlinks to files only.
+    /// `.sourceignore` and the patterns `ignore` exclude. Only a checkout follows symlinks to
+    /// directories.
     pub fn list(&self, ignore: Option<&str>) -> Result<BTreeMap<String, Vec<u8>>, TreeError> {
         let source = Source::of(self, ignore);
         let mut files = BTreeMap::new();
@@ -52,17 +53,20 @@ pub(crate) fn files_below(
             match child.kind {
                 ChildKind::Directory => to_visit.push((path, child.id)),
                 ChildKind::File => files.push((path, child.id)),
-                ChildKind::Symlink => {
-                    if let Ok(Node::File { id, .. }) = source.find(&join(top, &path)) {
-                        files.push((path, id));
+                ChildKind::Symlink => match source.find(&join(top, &path)) {
+                    Ok(Node::File { id, .. }) => files.push((path, id)),
+                    Ok(Node::Directory { id, .. }) if source.is_checkout() => {
+                        to_visit.push((path, id));
                     }
-                }
+                    Err(error) if source.is_checkout() => return Err(error),
+                    _ => {}
+                },
             }
         }
     }
     Ok(files)
 }
 
-fn too_large(directory: &str, limit: String) -> TreeError {
+pub(crate) fn too_large(directory: &str, limit: String) -> TreeError {
     TreeError::TooLarge { path: format!("./{directory}"), limit }
 }

@@ -30,7 +30,7 @@ pub fn normal(path: &str) -> Option<String> {
 }
 
 /// Resolves `target` relative to `directory`; `None` if the result is outside of the root.
-pub(crate) fn resolve(directory: &str, target: &str) -> Option<String> {
+pub fn resolve(directory: &str, target: &str) -> Option<String> {
     if target.starts_with('/') { None } else { normal(&format!("{directory}/{target}")) }
 }
 

@@ -10,14 +10,14 @@ const LISTED: usize = 20;
 
 /// The `spec.ref` of a GitRepository. If several fields are set, the first of commit, name, semver,
 /// tag and branch applies. Without any, it is the branch `master`, as in Flux. `branch` together
-/// with `commit` is the branch of that commit.
+/// with `commit` is the branch of that commit. An equal `tag` and `branch` mean whichever exists.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reference {
     pub branch: Option<String>,
     pub tag: Option<String>,
     /// A range of versions. It selects the highest tag within it.
     pub semver: Option<String>,
-    /// A full name, such as `refs/heads/main` or `refs/pull/420/head`.
+    /// A full name, such as `refs/heads/main`, `refs/pull/420/head` or `HEAD`.
     pub name: Option<String>,
     pub commit: Option<String>,
 }
@@ -120,7 +120,7 @@ impl Reference {
                 (format!("refs/heads/{branch}"), branch)
             }
         };
-        if !name.starts_with("refs/")
+        if !name.starts_with("refs/") && name != "HEAD"
             || gix::validate::reference::name(name.as_str().into()).is_err()
         {
             return Err(bad(format!(

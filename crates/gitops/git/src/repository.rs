@@ -91,7 +91,14 @@ impl Repository {
     /// If nothing has changed, this only lists references. For a commit in the store it makes no
     /// request at all. Commits that were fetched long ago may be missing from the store afterwards.
     pub fn fetch(&self, remote: &Remote, reference: &Reference) -> Result<Revision, FetchError> {
-        self.fetch_wanted(remote, &reference.wanted()?)
+        match self.fetch_wanted(remote, &reference.wanted()?) {
+            Err(FetchError::ReferenceMissing { .. })
+                if reference.tag.is_some() && reference.tag == reference.branch =>
+            {
+                self.fetch(remote, &Reference { tag: None, ..reference.clone() })
+            }
+            fetched => fetched,
+        }
     }
 
     pub(crate) fn fetch_wanted(

@@ -7,6 +7,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gix::ObjectId;
 use gix::objs::tree::EntryKind;
@@ -14,7 +15,7 @@ use gix::objs::tree::EntryKind;
 use crate::error::TreeError;
 use crate::ignore::Patterns;
 use crate::path::{join, split};
-use crate::tree::{Files, Found, IGNORE_FILE, Tree};
+use crate::tree::{Edits, Files, Found, IGNORE_FILE, Tree};
 
 pub(crate) struct Source {
     files: Files,
@@ -24,6 +25,7 @@ pub(crate) struct Source {
     has_lists: bool,
     /// The patterns of the `.sourceignore` files that apply in a directory.
     known: RefCell<BTreeMap<String, Patterns>>,
+    checkout: Option<Arc<Edits>>,
 }
 
 /// The object at a path.
@@ -64,7 +66,18 @@ impl Source {
         let mut spec = Patterns::default();
         spec.add("spec.ignore", "", ignore.unwrap_or_default().as_bytes());
         let known = RefCell::default();
-        Self { files: tree.files(), spec, built_in: Patterns::built_in(), has_lists: true, known }
+        let checkout = tree.checkout.clone();
+        let has_lists = checkout.is_none();
+        let built_in = if has_lists { Patterns::built_in() } else { Patterns::default() };
+        Self { files: tree.files(), spec, built_in, has_lists, known, checkout }
+    }
+
+    pub fn is_checkout(&self) -> bool {
+        self.checkout.is_some()
+    }
+
+    fn edit(&self, file: &str) -> Option<&(ObjectId, Vec<u8>)> {
+        self.checkout.as_ref()?.get(file)
     }
 
     /// A source without any excluded file, as a clone.
@@ -74,6 +87,9 @@ impl Source {
 
     /// Looks up a path and follows symlinks. Ignores the built-in list.
     pub fn find(&self, path: &str) -> Result<Node, TreeError> {
+        if let Some((id, _)) = self.edit(path) {
+            return Ok(Node::File { id: *id, path: path.to_owned() });
+        }
         Ok(match self.files.find(path)? {
             Found::Directory { id, path } => Node::Directory { id, path },
             Found::File { id, path } => match self.decision(&path, false)? {
@@ -111,7 +127,7 @@ impl Source {
     }
 
     pub fn read(&self, file: &str, id: ObjectId) -> Result<Vec<u8>, TreeError> {
-        self.files.read(file, id)
+        self.edit(file).map_or_else(|| self.files.read(file, id), |(_, it)| Ok(it.clone()))
     }
 
     /// The list of patterns that excludes a directory. A later pattern may still include a file in

@@ -3,6 +3,7 @@
 //! Symlinks are followed within the commit's tree. A symlink that leaves it, that has no target, or
 //! that is part of a loop is an error. Reading order: [`Tree`], then [`Files`].
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ const MAX_SIZE: u64 = 16 << 20;
 pub(crate) const IGNORE_FILE: &str = ".sourceignore";
 
 pub(crate) const OUTSIDE: &str = "is outside of the repository";
-const MISSING: &str = "does not exist";
+pub(crate) const MISSING: &str = "does not exist";
 const LOOP: &str = "leads through too many symlinks";
 
 /// A directory of a commit or of another source. It also gives access to the other files of the
@@ -39,7 +40,12 @@ pub struct Tree {
     /// The `.sourceignore` files of the directories above `path`.
     above: Vec<ObjectId>,
     _lease: Option<Arc<Lease>>,
+    /// Set if the tree is read as a checkout.
+    pub(crate) checkout: Option<Arc<Edits>>,
 }
+
+/// The files that a checkout has in place of those of its commit, by their path from the root.
+pub(crate) type Edits = BTreeMap<String, (ObjectId, Vec<u8>)>;
 
 /// The place of a tree's objects.
 #[derive(Debug, Clone)]
@@ -55,14 +61,21 @@ impl Tree {
         let disk = WorkingDir::default();
         let name = format!("directory {}", root.display());
         let id = disk.id(root.to_owned());
-        let store = Objects::Disk(Arc::new(disk));
-        Self { store, name, root: id, id, path: String::new(), above: Vec::new(), _lease: None }
+        Self::new(Objects::Disk(Arc::new(disk)), name, id, None)
+    }
+
+    fn new(
+        store: Objects<ThreadSafeRepository>,
+        name: String,
+        id: ObjectId,
+        lease: Option<Arc<Lease>>,
+    ) -> Self {
+        let path = String::new();
+        Self { store, name, root: id, id, path, above: Vec::new(), _lease: lease, checkout: None }
     }
 
     pub(crate) fn root(store: &Store, id: ObjectId, name: String) -> Self {
-        let lease = Some(store.lease.clone());
-        let store = Objects::Git(store.repository.clone());
-        Self { store, name, root: id, id, path: String::new(), above: Vec::new(), _lease: lease }
+        Self::new(Objects::Git(store.repository.clone()), name, id, Some(store.lease.clone()))
     }
 
     pub(crate) fn of_commit(store: &Store, commit: &str) -> Result<Self, TreeError> {
@@ -116,7 +129,11 @@ impl Tree {
     /// changes of a commit do not affect it.
     pub fn hash(&self) -> String {
         let above = self.above.iter().map(|id| format!("+{id}"));
-        format!("{}{}", self.id, above.collect::<String>())
+        let edits = self.checkout.iter().flat_map(|edits| {
+            let files = edits.iter().map(|(path, (id, _))| format!(" {path}={id}"));
+            std::iter::once(" checkout".to_owned()).chain(files)
+        });
+        format!("{}{}", self.id, above.chain(edits).collect::<String>())
     }
 
     /// Reads any file of the commit. `file` is its path from the root.

@@ -7,6 +7,7 @@
 //! apply the rules of the administrator.
 
 pub mod agents;
+mod application;
 mod autoscaler;
 mod cluster;
 pub mod consent;
@@ -244,6 +245,7 @@ impl HubAdmission {
             agents::review(request, &self.pace, (hub.now)())?;
             secrets::review(request, &hub)?;
             instance::review(request, &hub)?;
+            application::review(request, &hub)?;
             switch::review(request, &hub)?;
             instance::record_author(request, &hub);
             cluster::refuse_return(request, &hub)?;

@@ -19,7 +19,7 @@ use crate::{kinds, kubeconfig::Target};
 /// Many deletions at once wait for an approval: on a cluster, of objects that left Git, or of
 /// clusters that a Federation no longer lists. So do all changes on a read-only cluster that has
 /// given kogge the rights to write. The command lists the changes on each cluster, and
-/// then approves them without a question.
+/// then approves them without a question. For the Kustomization of an Argo CD Application, it starts a sync.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Object that waits for the approval: cluster/eu-1, kustomization/app, federation/prod

@@ -1,5 +1,6 @@
 //! Reads the clusters of Argo CD from its Secrets.
 
+use kogge_api::argo::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, SECRET_TYPE};
 use kogge_client::{
     command_error::{Context as _, Result, require},
     kubeconfig_files::Loaded,
@@ -11,13 +12,6 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::{listed::Listed, login::Login};
-
-/// Argo CD's label on its Secrets for clusters and repositories.
-pub const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
-
-/// The server and the name of the cluster that runs Argo CD.
-pub const IN_CLUSTER_SERVER: &str = "https://kubernetes.default.svc";
-pub const IN_CLUSTER_NAME: &str = "in-cluster";
 
 /// Lists the clusters of the Argo CD in a namespace. Its own cluster needs no Secret.
 pub async fn list(source: &Loaded, context: Option<&str>, namespace: &str) -> Result<Vec<Listed>> {

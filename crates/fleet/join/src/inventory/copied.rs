@@ -1,11 +1,11 @@
 //! The labels, annotations and location that a Cluster gets from another tool. Pure.
 
-use kogge_api::kind::CLUSTER;
+use kogge_api::{argo::IN_CLUSTER_NAME, kind::CLUSTER};
 use kogge_model::{Labels, labels_of, object, well_known::KNOWN_AS};
 use kogge_protocol::set_location;
 use serde_json::{Value, json};
 
-use super::{argocd::IN_CLUSTER_NAME, listed::Listed};
+use super::listed::Listed;
 
 /// The annotation of a Cluster with the object that it follows, as `TOOL/NAMESPACE/NAME`.
 pub(super) const JOINED_FROM: &str = "kogge.dev/joined-from";

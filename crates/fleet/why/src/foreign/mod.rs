@@ -22,6 +22,7 @@ mod run;
 mod tests;
 mod workload;
 
+pub use kogge_api::argo::APPLICATION;
 use kogge_api::{
     Kind,
     kind::{HELM_RELEASE, KUSTOMIZATION},
@@ -36,9 +37,6 @@ pub use self::{
     place::Place,
     run::{Run, summary},
 };
-
-pub const APPLICATION: Kind =
-    Kind::namespaced("argoproj.io", "v1alpha1", "Application", "applications");
 
 /// The kinds of applications. A cluster may serve them in other versions.
 pub const KINDS: [Kind; 3] = [APPLICATION, KUSTOMIZATION, HELM_RELEASE];

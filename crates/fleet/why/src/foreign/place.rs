@@ -1,6 +1,12 @@
 //! A cluster of the fleet, with its tools and with the names that these have for it.
 
-use kogge_api::{Condition, condition::READY, find_condition, fleet::Cluster};
+use kogge_api::{
+    Condition,
+    argo::{is_same_server, only_cluster},
+    condition::READY,
+    find_condition,
+    fleet::Cluster,
+};
 use kogge_model::{Resource, well_known::KNOWN_AS};
 
 use super::{Destination, KINDS};
@@ -56,24 +62,15 @@ impl Destination {
         let (Self::Name(given) | Self::Server(given) | Self::Kubeconfig(given)) = self else {
             return Some(stored_on);
         };
-        let is_given = |known: &String| !known.is_empty() && address(known) == address(given);
-        let is_own = |place: &&Place| match self {
+        let is_given = |known: &String| is_same_server(known, given);
+        let is_own = |place: &Place| match self {
             Self::Name(name) => place.name == *name,
             Self::Server(_) => is_given(&place.server),
             Self::Local | Self::Kubeconfig(_) => false,
         };
-        // An alias comes first, since the tool's name of one cluster may be the fleet's name of another.
-        let mut found: Vec<_> = fleet.iter().filter(|it| it.aliases.iter().any(is_given)).collect();
-        if found.is_empty() {
-            found.extend(fleet.iter().filter(is_own));
-        }
-        if let [only] = found[..] { Some(only.name.as_str()) } else { None }
+        let has_alias = |place: &Place| place.aliases.iter().any(is_given);
+        only_cluster(fleet, has_alias, is_own).map(|it| it.name.as_str())
     }
-}
-
-/// Leaves out the parts of a URL that do not change its server.
-fn address(url: &str) -> &str {
-    url.trim_end_matches('/').trim_end_matches(":443")
 }
 
 fn tools(served: &[Resource]) -> Vec<Resource> {

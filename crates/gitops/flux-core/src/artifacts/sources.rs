@@ -35,6 +35,8 @@ pub struct SourceFiles {
     pub has_includes: bool,
     /// A staged rollout has chosen the artifact.
     is_pinned: bool,
+    /// The other sources of an Application. The reader adds them.
+    pub further: Vec<SourceFiles>,
 }
 
 /// The reason why the files of a source cannot be read.
@@ -84,8 +86,21 @@ impl SourceFiles {
 
     /// The later files from which a reader gets its unstaged Secrets and ConfigMaps, if its stage has any.
     pub fn for_unstaged(&self, reader: &ObjectMeta) -> Option<Self> {
-        let mut later = InstanceStage::of_metadata(reader)?.unstaged;
-        later.remove(&InstanceStage::id(&self.key)).map(|artifact| self.at(artifact))
+        let unstaged = InstanceStage::of_metadata(reader)?.unstaged;
+        let later = |it: &Self| Some(it.at(unstaged.get(&InstanceStage::id(&it.key))?.clone()));
+        self.all().find_map(later)?;
+        let or_same = |it: &Self| later(it).unwrap_or_else(|| it.clone());
+        Some(Self { further: self.further.iter().map(or_same).collect(), ..or_same(self) })
+    }
+
+    /// This source, and then the further ones.
+    pub fn all(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.further)
+    }
+
+    /// The revision of a run with all these sources.
+    pub fn revisions(&self) -> String {
+        self.all().map(|it| it.artifact.revision.as_str()).collect::<Vec<_>>().join(", ")
     }
 
     /// An artifact that a source had before. Without a digest, the files are those of its commit.
@@ -97,6 +112,7 @@ impl SourceFiles {
             ignore: None,
             has_includes: false,
             is_pinned: true,
+            further: Vec::new(),
         }
     }
 
@@ -121,6 +137,7 @@ impl SourceFiles {
             ignore: spec["ignore"].as_str().filter(|_| !is_copy).map(str::to_owned),
             has_includes: is_external || !spec["include"][0].is_null(),
             is_pinned: false,
+            further: Vec::new(),
         })
     }
 

@@ -39,7 +39,12 @@ pub fn own_keys(
     writer: &Kustomization,
     source: &ObjectKey,
 ) -> Vec<ObjectKey> {
-    let all = || objects.iter().map(|it| &it.value);
+    // All Applications of Argo CD in one repository have the same source, and no path.
+    if writer.spec.rest.contains_key("application") {
+        return Vec::new();
+    }
+    let all =
+        || objects.iter().map(|it| &it.value).filter(|it| it["spec"]["application"].is_null());
     let has_repository = |definition: &Value| {
         let named = named_source(definition, source);
         let in_git = all()

@@ -38,6 +38,7 @@ pub const VARIANT: &str = hub_annotations::SOURCE_VARIANT;
 /// Whether an object is an instance whose directory may make it a root.
 pub fn may_be_root(object: &Value) -> bool {
     object["kind"] == KUSTOMIZATION.name
+        && object["spec"]["application"].is_null()
         && Instance::of(object).is_some()
         && object::annotation(object, INSTANCE_OF).is_some()
 }

@@ -4,7 +4,10 @@
 //! it would with Flux there. It needs the right on the hub too, unless the instance stays in the
 //! namespace of its tenant, or it is in a trusted namespace and administers its cluster.
 
-use kogge_api::flux::{INSTANCE_OF, Instance};
+use kogge_api::{
+    argo::Definition,
+    flux::{INSTANCE_OF, Instance},
+};
 use kogge_client::Error;
 use kogge_fetch::Access;
 use kogge_model::{
@@ -29,8 +32,10 @@ impl Destination {
     /// Whether a user or a policy has made an object on the hub.
     pub fn is_foreign(&self, child: &ObjectKey) -> bool {
         let live = self.hub.cache.value(child);
-        live.is_some_and(|it| {
-            Instance::of(&it).is_none() || object::annotation(&it, INSTANCE_OF).is_some()
+        live.is_some_and(|live| match Instance::of(&live) {
+            Some(_) => object::annotation(&live, INSTANCE_OF).is_some(),
+            // An instance also writes the parents of Applications for other clusters.
+            None => Definition::of(&live).is_none_or(|it| it.stored_on.is_empty()),
         })
     }
 

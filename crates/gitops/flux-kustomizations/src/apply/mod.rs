@@ -2,15 +2,20 @@
 //!
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
 //! one object with `write`. `admission` asks the gate, `sequence` orders the writes, and `repair` has
-//! the agent's set. The rules are in `marks`, `memory` and `rivals`.
+//! the agent's set. `application` has the differences of Argo CD. The rules are in `marks`, `memory` and `rivals`.
 
 mod admission;
+mod application;
 mod recreate;
 mod repair;
 mod sequence;
 mod write;
 
-use std::{borrow::Cow, collections::BTreeSet, sync::OnceLock};
+use std::{
+    borrow::Cow,
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+};
 
 use kogge_api::{
     Message,
@@ -44,6 +49,7 @@ use super::{
     rivals::Rivals,
 };
 
+pub(super) use self::application::{Rules, Scope};
 pub(super) use kogge_sync::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 
 const OWNER: Owner = Owner {
@@ -99,6 +105,9 @@ pub(super) struct Applier<'a> {
     /// `spec.force`
     pub force: bool,
     pub ignore: IgnoreRules,
+    /// Set while an Application syncs.
+    pub application: Option<Arc<Rules>>,
+    pub scope: Scope,
     /// The ids of objects that this Kustomization has already applied at this revision.
     pub already_applied: BTreeSet<&'a str>,
     /// The last attempt had this revision too.
@@ -133,6 +142,7 @@ impl Applier<'_> {
         });
         self.check_rights(&items)?;
         self.load(&items).await?;
+        self.find_ignored(&mut items).await;
         let admitted = self.admit(&items, !late.is_empty()).await.map_err(Refused::Waits)?;
         self.prepare_children(&items).await?;
         sequence::sort(&mut items);
@@ -194,6 +204,15 @@ impl Applier<'_> {
     }
 
     fn need(&self, item: &Item) -> Need {
+        match self.need_to_match(item) {
+            Need::Apply(_) if self.scope == Scope::Recorded && !self.to.is_child(&item.key) => {
+                Need::Nothing
+            }
+            need => need,
+        }
+    }
+
+    fn need_to_match(&self, item: &Item) -> Need {
         let live = self.to.get(&item.key);
         let exists = |it: &ObjectKey| self.hub.cache.get(it).is_some();
         let already_applied = self.already_applied.contains(entry(&item.value).id.as_str());
@@ -208,7 +227,10 @@ impl Applier<'_> {
             (_, SyncState::AsApplied) => Need::Nothing,
             (_, SyncState::TakenOver(other)) => Need::LeaveTo(other),
             (Treatment::Apply { merge, force }, SyncState::HasToBeApplied) => {
-                Need::Apply(Mode { merge, force: force || self.force })
+                // A takeover would remove the fields of kubectl, although a rule names that manager.
+                let merge =
+                    merge || item.ignored_managers.iter().any(|it| takeover::is_by_hand(it));
+                Need::Apply(Mode { merge, force: force || self.force || self.is_forced(item) })
             }
         }
     }

@@ -2,11 +2,11 @@
 
 use kogge_client::Error;
 use kogge_flux_core::{destination::Admitted, leaving::is_leaving, rules::ownership::predecessors};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
 use kogge_owners::owner::Owner;
-use kogge_sync::applied::AppliedSet;
+use kogge_sync::applied::{AppliedObject, AppliedSet};
 
-use super::{Applier, MANAGER, Need};
+use super::{Applier, MANAGER, Need, Scope};
 use crate::{item::Item, marks, owner};
 
 impl Applier<'_> {
@@ -18,11 +18,13 @@ impl Applier<'_> {
         items: &[Item],
         is_whole: bool,
     ) -> Result<bool, Error> {
-        let Some(set) = self.applied_set(items) else { return Ok(false) };
+        // The agent goes on to repair the last version while a hook runs.
+        let set = self.applied_set(items).filter(|_| self.scope != Scope::Hook);
+        let Some(set) = set else { return Ok(false) };
         for other in predecessors(&self.to, self.me, items.iter().map(|it| it.key.clone())) {
             admitted.withdraw(&other).await?;
         }
-        if is_whole {
+        if is_whole && matches!(self.scope, Scope::Whole | Scope::Recorded) {
             admitted.keep_only(&set).await
         } else {
             admitted.withdraw(self.me).await.map(|()| false)
@@ -31,6 +33,13 @@ impl Applier<'_> {
 
     pub(super) fn applied_set(&self, items: &[Item]) -> Option<AppliedSet> {
         let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
+        if let Some(application) = &self.application {
+            if !application.policy.self_heals {
+                return Some(set);
+            }
+            set.namespace =
+                application.policy.namespace.as_ref().map(|it| object::name(it).to_owned());
+        }
         // The repair for a leaving instance must not revert the changes of the next owner.
         let is_leaving =
             Owner::find(&self.hub.cache, self.me).is_some_and(|me| is_leaving(self.hub, &me));
@@ -40,7 +49,11 @@ impl Applier<'_> {
         };
         let on_cluster = items.iter().filter(|it| !self.to.is_on_hub(&it.key));
         for item in on_cluster.filter(|it| !(is_leaving && is_taken(it))) {
-            set.add(item.value.clone(), item.ignored.clone());
+            set.add_object(AppliedObject {
+                manifest: item.value.clone(),
+                ignored: item.ignored.clone(),
+                managers: item.ignored_managers.clone(),
+            });
         }
         set.objects.sort_by_cached_key(|it| ObjectKey::of(&it.manifest));
         Some(set)

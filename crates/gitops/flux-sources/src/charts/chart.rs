@@ -166,7 +166,8 @@ impl Charts {
         built.ok_or_else(|| "the chart was not built".to_owned())
     }
 
-    fn read_archive(&self, key: &ObjectKey, artifact: &Artifact) -> Option<Vec<u8>> {
+    /// `None` if the hub lacks the file. Blocks.
+    pub fn read_archive(&self, key: &ObjectKey, artifact: &Artifact) -> Option<Vec<u8>> {
         let archive = fs::read(self.storage.path(key, &artifact.digest)).ok();
         archive.filter(|it| digest(it) == artifact.digest)
     }
@@ -328,7 +329,7 @@ impl Charts {
         let built = Request { commit, ..request }.package(&Source {
             root: &root,
             ignore: snapshot.ignore.as_deref(),
-            repository: &|url| self.repository_at(source, url),
+            repository: &|url| self.repository_at(source, url, &|_| true),
         });
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
     }

@@ -125,10 +125,12 @@ impl Charts {
 
     /// The HelmRepository with this URL beside a source, else a client without credentials. An
     /// instance counts only for a source of its cluster, and then comes first.
-    pub(super) fn repository_at(
+    /// `is_usable` gets the name of each HelmRepository.
+    pub fn repository_at(
         &self,
         source: &ObjectKey,
         url: &str,
+        is_usable: &dyn Fn(&str) -> bool,
     ) -> kogge_charts::Result<Repository> {
         let allowed_charts = self.check_allowed(source, url)?;
         let namespace = &source.namespace;
@@ -136,6 +138,7 @@ impl Charts {
         let cluster = Instance::of(&source).map(|it| it.cluster);
         let mut all = self.all(REPOSITORY, namespace);
         all.retain(|stored| Instance::of(stored).is_none_or(|it| Some(it.cluster) == cluster));
+        all.retain(|it| is_usable(object::name(it)));
         all.sort_by_key(|it| Instance::of(it).is_none());
         let has_url = |it: &&_| {
             object::text(it, "/spec/url").trim_end_matches('/') == url.trim_end_matches('/')

@@ -48,7 +48,9 @@ impl Unsupported {
         }
         // A Bucket is the only kind of source that the schemas allow and the hub lacks.
         let mut advice = Vec::new();
-        if applies && [GIT, OCI, EXTERNAL].iter().all(|it| spec["sourceRef"]["kind"] != *it)
+        let has_chart = spec["sourceRef"]["kind"] == "HelmChart" && spec["application"].is_object();
+        let has_files = [GIT, OCI, EXTERNAL].iter().any(|it| spec["sourceRef"]["kind"] == *it);
+        if applies && !has_files && !has_chart
             || kind == "HelmChart" && spec["sourceRef"]["kind"] == "Bucket"
         {
             blocking.push("spec.sourceRef.kind".to_owned());

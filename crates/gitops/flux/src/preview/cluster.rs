@@ -119,6 +119,8 @@ impl Preview {
             }
         }
         for (key, origin) in owners.iter().filter(|(_, it)| !unknown.contains(&it.owner)) {
+            let hooks = super::sync_hooks::take(&mut both, key, origin);
+            self.hooks.extend(hooks.into_iter().map(|hook| (origin.clone(), hook)));
             let stored = renderer.hubs()[0].cache.value(key);
             if let Some(instance) = stored.filter(|_| renderer.versions == Versions::Staged) {
                 self.differences.extend(kept_by_undo(&instance, origin, &both));

@@ -168,7 +168,8 @@ impl Walk<'_> {
         let mut spec = instance["spec"].clone();
         spec.as_object_mut().map(|it| [it.remove("postBuild"), it.remove("dependsOn")]);
         let is_root = kogge_flux_core::bootstrap::may_be_root(instance);
-        let name = is_root.then(|| object::name(instance));
+        // The render of an Application depends on its name and on its cluster.
+        let name = (is_root || spec["application"].is_object()).then(|| object::name(instance));
         let inputs = json!([object::namespace(instance), name, spec]);
         if !self.seen.insert(canonical::hash(&canonical::bytes(&inputs))) {
             return;

@@ -9,6 +9,7 @@
 //! `removals` for the deletions. `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the
 //! instances that replace templates.
 
+mod applications;
 mod apply;
 mod cluster;
 pub mod commit_effect;
@@ -22,6 +23,7 @@ mod releases;
 mod removals;
 mod side;
 pub mod switch;
+mod sync_hooks;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -115,10 +117,16 @@ pub fn chart_repositories(hub: &Context) -> Vec<(ObjectKey, ObjectKey)> {
 /// Takes the hub and its changed copy, each with its sources.
 pub async fn compare(hubs: [(Arc<Context>, Git); 2], versions: Versions) -> io::Result<Preview> {
     let scratch = tempfile::tempdir()?;
-    let sides =
+    let mut sides =
         hubs.map(|(hub, git)| Side { inputs: versions, ..Side::new(hub, git, scratch.path()) });
     let mut preview = Preview::default();
-    let done = timeout_at(Instant::now() + TIME, Box::pin(preview.fill(&sides, versions))).await;
+    let fill = async {
+        for side in &mut sides {
+            side.follow_applications(versions).await;
+        }
+        preview.fill(&sides, versions).await;
+    };
+    let done = timeout_at(Instant::now() + TIME, Box::pin(fill)).await;
     Ok(Preview { is_cut_short: done.is_err(), ..preview })
 }
 

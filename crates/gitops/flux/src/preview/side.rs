@@ -27,6 +27,9 @@ use serde_json::{Value, json};
 
 use super::{Objects, Origin};
 
+/// The parents that take the place of stored ones. `None` stands for a deleted one.
+pub(super) type Replaced = BTreeMap<ObjectKey, Option<Value>>;
+
 pub(super) const HAS_SECRETS: &str = "not planned: a Kustomization has put a secret into it";
 
 pub(super) struct Side {
@@ -38,6 +41,7 @@ pub(super) struct Side {
     pub kustomizations: KustomizationController,
     /// Decides which version of a placed ConfigMap or Secret an instance reads.
     pub inputs: Versions,
+    pub replaced: Replaced,
 }
 
 /// A Secret with values or variables, or an object that only a cluster may have.
@@ -88,7 +92,8 @@ impl Side {
         let charts = Charts::new(hub.clone(), git.clone(), scratch.to_owned());
         let kustomizations = KustomizationController::new(hub.clone(), git.clone());
         let stored_charts = Charts::new(hub.clone(), git.clone(), git.charts.clone());
-        Self { hub, git, charts, stored_charts, kustomizations, inputs: Versions::Newest }
+        let replaced = Replaced::new();
+        Self { hub, git, charts, stored_charts, kustomizations, inputs: Versions::Newest, replaced }
     }
 
     /// Also returns the parents whose instances wait.
@@ -131,8 +136,12 @@ impl Side {
     pub fn parents(&self, kind: Kind, versions: Versions) -> Vec<(Kind, Value)> {
         let all = self.hub.cache.all(kind.group, kind.name).into_iter();
         let all = all
-            .filter(|(key, _)| !self.hub.is_left_to_clusters(key))
+            .filter(|(key, _)| {
+                !self.hub.is_left_to_clusters(key) && !self.replaced.contains_key(key)
+            })
             .map(|(_, stored)| stored.value());
+        let others = self.replaced.iter().filter(|(key, _)| kind.matches(key));
+        let all = all.chain(others.filter_map(|(_, it)| it.clone()));
         let runs = |parent: &Value| {
             !object::is_deleting(parent)
                 || versions == Versions::Staged && stages::is_leaving_parent(parent)

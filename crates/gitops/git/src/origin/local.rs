@@ -49,8 +49,9 @@ impl Origin for Local {
     ) -> Result<Vec<RemoteReference>, FetchError> {
         let platform = self.repository.references().map_err(|it| self.failed(it))?;
         let found = platform.all().map_err(|it| self.failed(it))?;
+        let head = self.repository.find_reference("HEAD").ok();
         let mut references = Vec::new();
-        for reference in found {
+        for reference in found.chain(head.map(Ok)) {
             let mut reference = reference.map_err(|it| self.failed(it))?;
             let name = reference.name().as_bstr().to_string();
             if !name.starts_with(prefix) {

@@ -12,9 +12,32 @@ use super::{
     variables::Substitution,
 };
 
-pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObject>, BuildError> {
+pub(super) fn finish(
+    mut built: Built,
+    options: &Options,
+) -> Result<Vec<RenderedObject>, BuildError> {
+    built.objects.retain(|it| !is_kustomization(&it.value));
+    let objects = complete(built, options, &["name"])?;
+    refuse_duplicates(&objects)?;
+    Ok(objects)
+}
+
+/// Takes the objects of another build through these steps. They may repeat each other, and may
+/// have a `generateName` instead of a name.
+pub fn finish_objects(
+    objects: Vec<RenderedObject>,
+    options: &Options,
+) -> Result<Vec<RenderedObject>, BuildError> {
+    complete(Built { objects, has_secret_patches: false }, options, &["name", "generateName"])
+}
+
+/// Each object needs one of the fields `names` in its metadata.
+fn complete(
+    built: Built,
+    options: &Options,
+    names: &[&str],
+) -> Result<Vec<RenderedObject>, BuildError> {
     let Built { mut objects, has_secret_patches } = built;
-    objects.retain(|it| !is_kustomization(&it.value));
     let mut substitution = options.variables.as_ref().map(Substitution::new);
     let mut memory = Memory::default();
     let decryptor = options.decryption.decryptor(options.access);
@@ -39,7 +62,7 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
         {
             has_secrets |= substitution.apply(value, has_secrets).map_err(invalid)?;
         }
-        check_identity(value).map_err(invalid)?;
+        check_identity(value, names).map_err(invalid)?;
         add_metadata(value, "labels", &options.labels);
         add_metadata(value, "annotations", &options.annotations);
         let is_secret = value["kind"] == "Secret" && value["apiVersion"] == "v1";
@@ -50,7 +73,6 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
         // Variables and common metadata can multiply the size of a build.
         memory.add(value).map_err(invalid)?;
     }
-    refuse_duplicates(&objects)?;
     Ok(objects)
 }
 
@@ -61,12 +83,13 @@ fn is_kustomization(value: &Value) -> bool {
 }
 
 /// A variable can make a name empty, or a number.
-fn check_identity(value: &Value) -> Result<(), String> {
+fn check_identity(value: &Value, names: &[&str]) -> Result<(), String> {
     let metadata = &value["metadata"];
+    let name = names.iter().find_map(|it| metadata.get(it).filter(|name| *name != ""));
     let required = [
         ("apiVersion", &value["apiVersion"]),
         ("kind", &value["kind"]),
-        ("metadata.name", &metadata["name"]),
+        ("metadata.name", name.unwrap_or(&Value::Null)),
     ];
     if let Some((field, _)) =
         required.iter().find(|(_, value)| value.as_str().is_none_or(str::is_empty))

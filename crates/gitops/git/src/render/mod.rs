@@ -42,10 +42,12 @@ use serde_json::Value;
 pub use confine::try_system_calls;
 pub use decryption::{Decryption, DecryptionKeys};
 pub use error::BuildError;
+pub use finish::finish_objects;
 pub use memo::Renderer;
 pub use options::Options;
 use plan::Plan;
-pub use program::{Confined, Start};
+pub use plan::read_kustomization;
+pub use program::{Confined, Start, run_offline};
 pub use spec::{Lookup, add_keys};
 pub use variables::Variables;
 

@@ -40,7 +40,11 @@ impl Plan {
             let kustomization = found.kustomization(tree.path(), &objects);
             (join(tree.path(), KUSTOMIZATIONS[0]), shown.to_owned(), kustomization)
         };
-        let mut fields = merge::into(kustomization, &file, &components, options)?;
+        let mut fields = match kustomization {
+            // Only Flux drops unknown fields, and reads numbers as text.
+            Value::Object(fields) if source.is_checkout() => fields,
+            other => merge::into(other, &file, &components, options)?,
+        };
         let keeps_origins = origin::is_requested(&fields);
         if !keeps_origins {
             merge::append(&mut fields, "buildMetadata", [json!(origin::BUILD_METADATA)]);
@@ -56,6 +60,17 @@ impl Plan {
             Self::Build(files) => files.reach,
         }
     }
+}
+
+/// The path and the content of the kustomization in a directory, which is a path from the root.
+pub fn read_kustomization(
+    tree: &Tree,
+    directory: &str,
+) -> Result<Option<(String, Value)>, BuildError> {
+    let source = Source::of(tree, None);
+    let Some((file, id)) = kustomization_in(&source, directory)? else { return Ok(None) };
+    let (kustomization, _) = build_files::read(&source, &file, id)?;
+    Ok(Some((file, kustomization)))
 }
 
 fn kustomization_in(

@@ -5,15 +5,16 @@ use std::{
     ffi::OsString,
     fs::File,
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, ExitStatus, Stdio},
     time::Duration,
 };
 
 use super::{
     confine::{self, Confinement},
-    process,
+    process::{self, Stopped},
 };
+use crate::queue::BUILDS;
 
 /// Runs a program until it ends, or until the shell's standard input closes. That happens if the hub
 /// is killed. The shell then removes the program's files, which may have secrets.
@@ -37,6 +38,33 @@ pub struct Start {
     pub errors: File,
     /// Limits only its CPU time. The caller ends it.
     pub timeout: Duration,
+}
+
+/// Runs a program without the network, in the directory `place` and in the turn of the namespace
+/// `owner`. Returns its output, or else its errors. Blocks.
+pub fn run_offline(
+    program: &Path,
+    arguments: &[String],
+    place: &Path,
+    owner: &str,
+    timeout: Duration,
+) -> Result<String, String> {
+    let mut environment = Vec::from(["HOME", "TMPDIR"].map(|it| (it, OsString::from(place))));
+    // No server has the port 0. This helps on a machine that cannot limit connections.
+    environment.extend(["HTTP_PROXY", "HTTPS_PROXY"].map(|it| (it, "http://127.0.0.1:0".into())));
+    environment.extend(std::env::var_os("PATH").map(|it| ("PATH", it)));
+    let arguments = arguments.iter().map(OsString::from).collect();
+    let confinement = Confinement { place, network: false, port: None, keys: false };
+    let _permit = BUILDS.acquire(owner);
+    match process::run(program, arguments, environment, &confinement, timeout) {
+        Ok(printed) if printed.status.success() => Ok(printed.output),
+        Ok(printed) => Err(printed.errors),
+        Err(Stopped::NotStarted(error)) => Err(format!("could not start it: {error}")),
+        Err(Stopped::Timeout) => Err(format!("it took longer than {} s", timeout.as_secs())),
+        Err(Stopped::TooMuchOutput) => {
+            Err(format!("it printed more than {} MiB", process::OUTPUT >> 20))
+        }
+    }
 }
 
 /// A running program. Dropping this ends it, and all processes that it started.

@@ -28,13 +28,15 @@ use serde_json::Value;
 pub use self::{
     activity::Activity,
     gateway::{Shared, Writes},
+    process::readable_with,
     program::Program,
+    schemas::check as check_schemas,
     template::{Template, template},
     waiting::{Judge, Readiness},
 };
 use self::{
     arguments::arguments,
-    process::{Helm, failed},
+    process::{Helm, SKIP_SCHEMAS, failed},
 };
 use crate::{Action, Stored, Wanted, Withheld};
 
@@ -90,8 +92,8 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
     let skips_schemas = words.iter().any(|it| it == "--skip-schema-validation");
     if job.renders() && job.access == Access::Network && !skips_schemas {
         let chart = job.chart.clone();
-        let checked = tokio::task::spawn_blocking(move || schemas::check(&chart)).await;
-        checked.map_err(|it| failed(it.into()))??;
+        let checked = tokio::task::spawn_blocking(move || check_schemas(&chart, SKIP_SCHEMAS));
+        checked.await.map_err(|it| failed(it.into()))??;
     }
     let mut helm = if job.renders() {
         let (helm, render) = capabilities::render(program, job).await?;

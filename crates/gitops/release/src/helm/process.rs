@@ -22,6 +22,9 @@ pub(super) const RENDER_TIMEOUT: Duration = Duration::from_mins(2);
 const MOST_STEPS: u32 = 10;
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+pub(super) const SKIP_SCHEMAS: &str =
+    "set disableSchemaValidation in spec.install and spec.upgrade";
+
 const KUBECONFIG: &str = "kubeconfig";
 pub(super) const ERRORS: &str = "errors";
 const DISCOVERY_CACHE: &str = ".kube/cache";
@@ -158,6 +161,11 @@ pub(super) async fn ended(helm: &mut Confined) -> io::Result<bool> {
 
 /// Helm's error in one line, without its log and its private directory.
 pub(super) fn readable(errors: &str, place: &Path) -> String {
+    readable_with(errors, place, SKIP_SCHEMAS)
+}
+
+/// Like the error of a release. `skip_schemas` is the advice that turns a chart's schemas off.
+pub fn readable_with(errors: &str, place: &Path, skip_schemas: &str) -> String {
     let start = if errors.starts_with("Error: ") { Some(0) } else { errors.find("\nError: ") };
     let error = errors[start.unwrap_or(0)..].trim().replace(&format!("{}/", place.display()), "");
     let prefixes = ["Error: ", "INSTALLATION FAILED: ", "UPGRADE FAILED: "];
@@ -169,7 +177,7 @@ pub(super) fn readable(errors: &str, place: &Path) -> String {
         "" => "helm ended without a message".to_owned(),
         _ if line.contains("failing loading") => format!(
             "{line}. The chart's values.schema.json refers to a file or a URL that Helm could not \
-             read; set disableSchemaValidation in spec.install and spec.upgrade"
+             read; {skip_schemas}"
         ),
         _ => line,
     }

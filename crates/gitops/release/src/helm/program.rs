@@ -49,7 +49,7 @@ impl Program {
         Ok(Self(program))
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.0
     }
 }

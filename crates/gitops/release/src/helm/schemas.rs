@@ -14,14 +14,14 @@ const REFERENCES: [&str; 4] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema"
 /// The keywords whose URLs are the base of relative references.
 const BASES: [&str; 2] = ["$id", "id"];
 
-pub(super) fn check(chart: &[u8]) -> Result<(), String> {
+/// `skip_schemas` is the advice that turns the schemas off.
+pub fn check(chart: &[u8], skip_schemas: &str) -> Result<(), String> {
     chart_files::walk(chart, |path, content| {
         if path.ends_with("values.schema.json")
             && refers_to_loopback(&String::from_utf8_lossy(content))
         {
             return Err(format!(
-                "{path} refers to loopback, which is closed to tenants; set \
-                 disableSchemaValidation in spec.install and spec.upgrade"
+                "{path} refers to loopback, which is closed to tenants; {skip_schemas}"
             ));
         }
         Ok(())
@@ -88,7 +88,7 @@ mod tests {
     /// Opens no connection.
     #[test]
     fn only_references_to_loopback_are_refused() {
-        assert_eq!(check(&chart("charts/db/files/seed.tgz", b"data")), Ok(()));
+        assert_eq!(check(&chart("charts/db/files/seed.tgz", b"data"), ""), Ok(()));
         for (schema, is_refused) in [
             (r#"{"$ref": "http://127.0.0.1:1/a"}"#, true),
             (r#"{"a": ["\"", {"\u0024ref" : "\/\/user@LocalHost/a"}]}"#, true),
@@ -100,7 +100,7 @@ mod tests {
         ] {
             let own = chart("values.schema.json", schema.as_bytes());
             for it in [chart("charts/db.tgz", &own), own] {
-                assert_eq!(check(&it).is_err(), is_refused, "{schema}");
+                assert_eq!(check(&it, "").is_err(), is_refused, "{schema}");
             }
         }
     }

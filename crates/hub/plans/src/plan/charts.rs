@@ -30,6 +30,7 @@ pub(super) async fn render(
 ) -> Result<Preview, PlanError> {
     let is_input = |key: &ObjectKey| {
         kinds::is_flux(&key.group)
+            || key.group == kogge_api::argo::GROUP
             || key.group == policies::GROUP
             || is_cluster(key)
             || ["ConfigMap", "Secret"].contains(&key.kind.as_str())

@@ -90,7 +90,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let target = own.as_ref().unwrap_or(&args.target);
     let client = target.any_client().await?;
     let namespace = &target.namespace(args.namespace.as_deref());
-    let resource = resource_named(&client, kind).await?;
+    let resource = match resource_named(&client, kind).await? {
+        Some(named) => Some(kinds::running(&client, named, namespace, name).await),
+        None => None,
+    };
     let wanted = Wanted { kind, name, namespace };
     let foreign_kind = foreign::kind_of(resource.as_ref(), kind);
     let clusters = kinds::served(&client, CLUSTER).await;

@@ -1,5 +1,6 @@
 //! Flux's kinds on simulated clusters, with the built binary, kubectl, git and helm.
 
+mod argo_charts;
 mod argocd;
 mod charts;
 mod complaints;

@@ -6,12 +6,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub use kogge_api::argo::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, SECRET_TYPE};
+pub use kogge_argo::sources::normalized;
 use kogge_client::{
     Client,
     command_error::{Context as _, Result},
 };
+pub use kogge_join::inventory::argocd::data;
 use kogge_join::inventory::argocd::is_in_cluster;
-pub use kogge_join::inventory::argocd::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, SECRET_TYPE, data};
 use kogge_model::{Resource, object};
 use serde_json::Value;
 
@@ -62,11 +64,6 @@ impl Input {
         let stored = self.secrets("cluster").map(|it| (data(it, "server"), data(it, "name")));
         stored.chain([(IN_CLUSTER_SERVER.to_owned(), IN_CLUSTER_NAME.to_owned())])
     }
-}
-
-/// Returns the form in which Argo CD compares the URLs of repositories.
-pub fn normalized(url: &str) -> String {
-    url.trim().trim_end_matches('/').trim_end_matches(".git").to_lowercase()
 }
 
 pub async fn from_cluster(client: &Client) -> Result<Vec<Value>> {

@@ -1,15 +1,15 @@
 //! Converts the repository and the revision of an Application's source.
 
+use kogge_argo::sources::{self, is_hex, oci_reference, with_scheme};
 use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{
     fields::{Fields, put},
-    input::{Checkout, Input, data, normalized},
+    input::{Checkout, Input, data},
 };
 
-/// Argo CD's default time between two fetches.
-pub const INTERVAL: &str = "3m";
+pub use kogge_argo::convert::INTERVAL;
 
 /// A GitRepository, OCIRepository or HelmRepository without its name.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,11 +72,7 @@ impl<'a> Origin<'a> {
 
     /// Returns the source for a chart. Argo CD writes a registry without a scheme.
     pub fn chart_repository(&self, source: &mut Fields, input: &Input) -> Source {
-        let spec = if self.url.contains("://") && !self.is_oci() {
-            json!({"url": self.url})
-        } else {
-            json!({"type": "oci", "url": format!("oci://{}", self.url.trim_start_matches("oci://"))})
-        };
+        let spec = sources::chart_repository(&self.url);
         self.source("HelmRepository", spec, source, input)
     }
 
@@ -99,63 +95,17 @@ impl<'a> Origin<'a> {
 
 /// Returns the name of the Secret with which Argo CD logs in.
 fn credentials<'a>(url: &str, input: &'a Input) -> Option<&'a str> {
-    let url = normalized(url);
-    let url_of = |it: &Value| normalized(&data(it, "url"));
-    let keys =
-        ["password", "sshPrivateKey", "bearerToken", "githubAppPrivateKey", "tlsClientCertKey"];
-    let has_login = |it: &&Value| keys.iter().any(|key| !data(it, key).is_empty());
-    let own = input.secrets("repository").filter(has_login).find(|it| url_of(it) == url);
-    let templates = input.secrets("repo-creds").filter(|it| url.starts_with(&url_of(it)));
-    own.or(templates.max_by_key(|it| url_of(it).len())).map(object::name)
+    let secrets: Vec<_> = input.secrets("repository").chain(input.secrets("repo-creds")).collect();
+    kogge_argo::credentials::find(&secrets, url, data).map(object::name)
 }
 
-/// Flux's URLs need a scheme: `git@host:path` becomes `ssh://git@host/path`.
-fn with_scheme(url: &str) -> String {
-    match url.split_once(':') {
-        Some((host, path)) if !path.starts_with("//") => {
-            format!("ssh://{host}/{}", path.trim_start_matches('/'))
-        }
-        _ => url.to_owned(),
-    }
-}
-
-/// Argo CD asks the remote whether a name is a branch or a tag. Here a version counts as a tag.
+/// Flux cannot ask the remote whether a name is a branch or a tag. Here a version counts as a tag.
 fn git_reference(revision: &str) -> Value {
-    let field = if revision.len() == 40 && is_hex(revision) {
-        "commit"
-    } else if revision.starts_with("refs/") {
-        "name"
-    } else if is_range(revision) {
-        "semver"
-    } else if is_version(revision) {
-        "tag"
-    } else {
-        "branch"
-    };
-    json!({field: revision})
-}
-
-fn is_hex(revision: &str) -> bool {
-    revision.bytes().all(|it| it.is_ascii_hexdigit())
-}
-
-fn oci_reference(revision: &str) -> Value {
-    match revision {
-        "" | "HEAD" => json!({"tag": "latest"}),
-        _ if revision.starts_with("sha256:") => json!({"digest": revision}),
-        _ if is_range(revision) => json!({"semver": revision}),
-        _ => json!({"tag": revision}),
+    let reference = sources::git_reference(revision);
+    if reference["branch"].is_null() {
+        return reference;
     }
-}
-
-fn is_range(revision: &str) -> bool {
-    revision.contains(['*', '>', '<', '^', '~', ' '])
-        || (is_version(revision) && revision.split('.').any(|it| it == "x"))
-}
-
-fn is_version(revision: &str) -> bool {
-    let major = revision.trim_start_matches('v').split_once('.');
-    major.is_some_and(|(number, _)| number.parse::<u64>().is_ok())
+    json!({if sources::is_version(revision) { "tag" } else { "branch" }: revision})
 }
 
 /// Resolves `file` from a directory of a repository. A leading slash is the repository's root.

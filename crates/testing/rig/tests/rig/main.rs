@@ -4,6 +4,7 @@
 mod addresses;
 mod admission;
 mod approvals;
+mod argo;
 mod bootstrap;
 mod both_ways;
 mod capacity;

@@ -144,6 +144,7 @@ fn failure<'a>(
         | reason::SECOND_FLUX
         | reason::WAITING_FOR_WINDOW
         | reason::WAITING_FOR_STAGE
+        | reason::WAITING_FOR_SYNC
         | reason::WAITING_FOR_RESTORE => false,
         _ => true,
     };

@@ -1,0 +1,67 @@
+//! Replaces the Applications of Argo CD in a result by the Kustomizations that run them.
+//!
+//! The writer then owns these as it owns any others, so a rename, a removal and a plan need no further case.
+//! An Application for the writer's own cluster becomes a nested instance, and any other a parent.
+
+use std::sync::Arc;
+
+use kogge_api::{
+    argo::{APPLICATION, APPLICATION_SET, Definition},
+    flux::{INSTANCES, Instance, Kustomization},
+};
+use kogge_argo::convert::to_kustomization;
+use kogge_flux_core::context::Context;
+use kogge_git::RenderedObject;
+use kogge_model::{ObjectKey, object, well_known::KUSTOMIZATION_NAME};
+use kogge_owners::kinds;
+use serde_json::Value;
+
+/// Returns the key of the writer's own Application, if the result has that. It is left out.
+pub(super) fn convert(
+    hub: &Context,
+    writer: &Kustomization,
+    objects: &mut Arc<Vec<RenderedObject>>,
+) -> Result<Option<ObjectKey>, String> {
+    let is_argos = |it: &RenderedObject| object::group(&it.value) == APPLICATION.group;
+    // A cluster outside the fleet may have its own Argo CD.
+    let is_outside = writer.spec.rest.get("kubeConfig").is_some_and(|it| !it.is_null());
+    if !objects.iter().any(is_argos) || !kinds::runs_applications(&hub.cache) || is_outside {
+        return Ok(None);
+    }
+    let metadata = &writer.metadata;
+    let is_application = writer.spec.rest.contains_key("application");
+    let own = is_application
+        .then(|| APPLICATION.key(&metadata.namespace, Instance::plain_name(metadata)));
+    let objects = Arc::make_mut(objects);
+    let is_own = |it: &mut RenderedObject| own == Some(ObjectKey::of(&it.value));
+    let left_out = objects.extract_if(.., is_own).count() > 0;
+    let cluster = Instance::of_metadata(metadata).map(|it| it.cluster);
+    for RenderedObject { value, file, .. } in objects.iter_mut() {
+        let key = ObjectKey::of(value);
+        if is_application && APPLICATION_SET.matches(&key) {
+            return Err(format!(
+                "{key} ({file}): ApplicationSets are not supported; write its Applications"
+            ));
+        }
+        if !APPLICATION.matches(&key) {
+            continue;
+        }
+        *value = to_kustomization(value, cluster.unwrap_or_default())
+            .map_err(|why| format!("{key} ({file}): {why}"))?;
+        if cluster.is_none() {
+            continue;
+        }
+        if is_parent(value) {
+            // Only in an instance does this label have a plain name.
+            value["metadata"]["labels"][KUSTOMIZATION_NAME] = metadata.name.as_str().into();
+        } else {
+            super::manifest::map(&mut value["metadata"], "annotations").remove(INSTANCES);
+        }
+    }
+    Ok(own.filter(|_| left_out))
+}
+
+/// Whether an object in the result of an instance runs an Application with a destination of its own.
+pub fn is_parent(object: &Value) -> bool {
+    Definition::of(object).is_some_and(|it| !it.spec.destination.is_in_cluster())
+}

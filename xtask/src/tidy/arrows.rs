@@ -87,7 +87,10 @@ const WITH_IO: &[(&str, &str)] = &[
          members metrics owners plans protocol serving stages state store view",
     ),
     ("join", "agent client content protocol"),
-    ("migrate", "agent charts client engine fetch flux git hub join owners protocol release"),
+    (
+        "migrate",
+        "agent argo-render charts client engine fetch flux git hub join owners protocol release",
+    ),
     ("doctor", "agent client engine join protocol release"),
     ("survey", "client"),
     ("web", "client survey"),

@@ -50,8 +50,8 @@ struct ArgocdArgs {
     /// Name in the fleet for a cluster name or server URL of Argo CD. Can be repeated
     #[arg(long, value_name = "OLD=NAME", value_parser = flags::renamed_cluster)]
     cluster: Vec<(String, String)>,
-    /// Local copy of a repository, for Git generators and value files, and to find charts and
-    /// hooks. Can be repeated
+    /// Local copy of a repository, for Git generators and value files, and to render and check
+    /// each Application. Can be repeated
     #[arg(long, value_name = "URL=DIR", value_parser = checkout)]
     checkout: Vec<(String, PathBuf)>,
     /// Branch for the revision HEAD
@@ -67,7 +67,7 @@ struct ArgocdArgs {
     /// the command downloads charts to find those that templates cannot deliver whole
     #[arg(long)]
     chart_instances: bool,
-    /// Download no charts
+    /// Download no charts and no remote bases
     #[arg(long)]
     offline: bool,
 }
@@ -83,9 +83,11 @@ async fn convert(args: &ArgocdArgs, out: &mut dyn Write) -> anyhow::Result<()> {
         let cluster = kubeconfig::from_file(file, args.argocd_context.as_deref()).await?;
         objects.extend(argocd::from_cluster(&cluster).await?);
     }
+    let is_online = !args.offline;
     let input = Input {
         objects,
         checkouts: argocd::checkouts(&args.checkout)?,
+        render: argocd::renderer(&args.checkout, is_online).await,
         clusters: args.cluster.iter().cloned().collect(),
         default_branch: args.default_branch.clone(),
         namespace: args.namespace.clone(),
@@ -97,7 +99,6 @@ async fn convert(args: &ArgocdArgs, out: &mut dyn Write) -> anyhow::Result<()> {
         has("Application") || has("ApplicationSet"),
         "the input has no Application and no ApplicationSet"
     );
-    let is_online = !args.offline;
     let convert = move || argocd::convert(&input, is_online.then(Downloads::default));
     let converted = tokio::task::spawn_blocking(convert).await?;
     for object in &converted.objects {

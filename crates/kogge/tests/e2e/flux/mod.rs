@@ -1,6 +1,7 @@
 //! Flux's kinds on simulated clusters, with the built binary, kubectl, git and helm.
 
 mod argo_charts;
+mod argo_import;
 mod argocd;
 mod charts;
 mod complaints;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::{
     charts::Search,
     fields::{Fields, flatten, is_set, put},
+    findings::{self, Check},
     helm,
     input::{IN_CLUSTER_NAME, Input},
     manifests, project,
@@ -84,6 +85,8 @@ pub struct App {
 /// The settings that all sources of an Application share.
 pub struct Context<'a> {
     pub input: &'a Input,
+    /// The Application as it is written.
+    pub object: &'a Value,
     pub name: String,
     pub namespace: String,
     pub is_for_any_cluster: bool,
@@ -113,6 +116,7 @@ pub fn convert(
     };
     let context = Context {
         input,
+        object: &application.object,
         name: name.clone(),
         namespace: namespace(&mut spec),
         is_for_any_cluster: application.selector.is_some(),
@@ -228,6 +232,7 @@ fn parts(spec: &mut Fields, context: &Context<'_>) -> Result<Vec<Part>, String> 
 
 /// Returns `None` for a source that only provides value files.
 fn part(source: &mut Fields, context: &Context<'_>) -> Result<Option<Part>, String> {
+    let written = source.rest().clone();
     let has_content = is_set(source.get("path")) || is_set(source.get("chart"));
     let origin = Origin::take(source, context.input);
     source.take("name");
@@ -243,10 +248,14 @@ fn part(source: &mut Fields, context: &Context<'_>) -> Result<Option<Part>, Stri
     let is_chart = is_set(source.get("chart"))
         || source.get("helm").is_object()
         || (origin.has("Chart.yaml") && !source.get("kustomize").is_object());
-    if is_chart {
-        return helm::convert(source, &origin, context).map(Some);
-    }
-    Ok(Some(manifests::convert(source, &origin, context)))
+    let mut part = if is_chart {
+        helm::convert(source, &origin, context)?
+    } else {
+        manifests::convert(source, &origin, context)
+    };
+    let rendered = findings::render(&written, context);
+    Check { source, part: &mut part }.run(&rendered, &origin, &context.namespace);
+    Ok(Some(part))
 }
 
 /// Annotations configure Argo CD's notifications, its image updater and the order of syncs.

@@ -81,10 +81,10 @@ impl Downloads {
             return Err("its repository needs a login".to_owned());
         }
         let url = text(&release.source.spec, "/url");
-        let repository = self.repositories.entry(url.to_owned()).or_insert_with(|| {
-            let options = Options { timeout: TIMEOUT, ..Options::new(Access::Machine) };
-            Repository::new(Settings::new(url, options)).map_err(|it| chain(&it))
-        });
+        let repository = self
+            .repositories
+            .entry(url.to_owned())
+            .or_insert_with(|| repository(url).map_err(|it| chain(&it)));
         let request = Request {
             chart: text(&release.spec, "/chart/spec/chart").to_owned(),
             version: text(&release.spec, "/chart/spec/version").to_owned(),
@@ -100,6 +100,12 @@ impl Downloads {
             }
         }
     }
+}
+
+/// Returns a client without credentials.
+pub fn repository(url: &str) -> Result<Repository, Error> {
+    let options = Options { timeout: TIMEOUT, ..Options::new(Access::Machine) };
+    Repository::new(Settings::new(url, options))
 }
 
 fn search_archive(packed: &[u8], depth: usize) -> Search {

@@ -30,7 +30,7 @@ struct Group {
     rollout: Option<Rollout>,
 }
 
-/// Blocks while it downloads charts. Without `downloads` it is pure.
+/// Blocks while it renders sources and downloads charts.
 pub fn convert(input: &Input, downloads: Option<Downloads>) -> Converted {
     let mut converted = Converted::default();
     let mut groups = converted.groups(input);

@@ -22,6 +22,11 @@ impl Fields {
         field.split('.').fold(&self.rest, |at, name| &at[name])
     }
 
+    /// The fields that no rule has taken yet.
+    pub fn rest(&self) -> &Value {
+        &self.rest
+    }
+
     pub fn take(&mut self, field: &str) -> Value {
         let found = field.split('.').try_fold(&mut self.rest, |at, name| at.get_mut(name));
         found.map(Value::take).unwrap_or_default()

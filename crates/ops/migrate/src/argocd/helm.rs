@@ -7,8 +7,8 @@ use super::{
     app::{Context, Part},
     charts,
     fields::{Fields, is_set, merge, put, scalar},
+    findings::STARTS_ARGO_CD,
     input::normalized,
-    manifests::check_manifests,
     source::{Origin, joined},
     values, variables,
 };
@@ -47,7 +47,6 @@ pub fn convert(
     if values != json!({}) {
         part.spec["values"] = values;
     }
-    check_manifests(source, origin, &mut part);
     Ok(part)
 }
 
@@ -57,7 +56,7 @@ fn chart(source: &mut Fields, origin: &Origin<'_>, app: &Context<'_>) -> Part {
         let mut part = Part::new("HelmRelease", origin.chart_repository(source, app.input));
         put(&mut part.source.spec, "passCredentials", source.flag("helm.passCredentials"));
         if name.rsplit('/').next() == Some("argo-cd") {
-            part.obstacles.insert("it would start Argo CD again, beside kogge");
+            part.obstacles.insert(STARTS_ARGO_CD);
         }
         put(&mut part.spec, "chart.spec.chart", name);
         put(&mut part.spec, "chart.spec.version", origin.revision.as_str());

@@ -17,6 +17,8 @@ use kogge_join::inventory::argocd::is_in_cluster;
 use kogge_model::{Resource, object};
 use serde_json::Value;
 
+use super::render::Render;
+
 const API_VERSION: &str = "argoproj.io/v1alpha1";
 
 /// The files of a repository by their path. Only YAML and JSON files have their content.
@@ -27,6 +29,7 @@ pub struct Input {
     pub objects: Vec<Value>,
     /// By [`normalized`] URL.
     pub checkouts: BTreeMap<String, Checkout>,
+    pub render: Render,
     /// Names in the fleet, by Argo CD's name or server.
     pub clusters: BTreeMap<String, String>,
     pub default_branch: String,

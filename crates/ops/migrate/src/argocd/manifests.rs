@@ -1,12 +1,7 @@
 //! Converts a source with plain manifests or with a kustomization to a Kustomization.
 
-use std::collections::BTreeSet;
-
 use kogge_git::KUSTOMIZATIONS;
-use kogge_model::{
-    glob,
-    yaml::{self, Document, Reading},
-};
+use kogge_model::glob;
 use serde_json::{Value, json};
 
 use super::{
@@ -28,7 +23,6 @@ pub fn convert(source: &mut Fields, origin: &Origin<'_>, app: &Context<'_>) -> P
             "is read with its subdirectories, and not as a chart; add --checkout to check it";
         source.note("path", note);
     }
-    check_manifests(source, origin, &mut part);
     app.sync.configure_kustomization(&mut part.spec);
     part
 }
@@ -124,49 +118,9 @@ fn gitignore(pattern: &str) -> String {
     format!("{directory}/{between}{name}").trim_start_matches('/').to_owned()
 }
 
-/// Reports the parts of the manifests that only Argo CD acts on.
-pub fn check_manifests(source: &mut Fields, origin: &Origin<'_>, part: &mut Part) {
-    let mut found = BTreeSet::new();
-    for (_, text) in origin.files() {
-        let names = ["hook", "sync-wave", "sync-options", "compare-options"].into_iter();
-        found.extend(names.filter(|it| text.contains(&format!("argocd.argoproj.io/{it}"))));
-        if text.lines().any(|it| ["kind: Application", "kind: ApplicationSet"].contains(&it)) {
-            part.obstacles.insert("its path contains Applications; import these instead");
-        }
-        if has_generated_name(text) {
-            part.obstacles.insert("an object has generateName, and a Kustomization needs a name");
-        }
-    }
-    for name in &found {
-        let but =
-            if *name == "sync-options" { ", except for Prune=false and Delete=false" } else { "" };
-        source
-            .note("path", &format!("the annotation argocd.argoproj.io/{name} has no effect{but}"));
-    }
-    if found.contains("hook") {
-        part.obstacles.insert("Argo CD's hooks would run at once, as ordinary objects");
-    }
-}
-
-fn has_generated_name(text: &str) -> bool {
-    let lacks_name = |document: &Document| {
-        let metadata = &document.value["metadata"];
-        metadata["generateName"].is_string() && metadata["name"].is_null()
-    };
-    text.contains("generateName")
-        && yaml::documents(text, Reading::Kustomize).is_ok_and(|all| all.iter().any(lacks_name))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_an_object_without_a_name_has_a_generated_one() {
-        assert!(has_generated_name("kind: Service\n---\nmetadata: {generateName: a-}"));
-        assert!(!has_generated_name("metadata: {name: a, generateName: a-}"));
-        assert!(!has_generated_name("spec: {template: {metadata: {generateName: a-}}}"));
-    }
 
     #[test]
     fn image_has_the_parts_of_its_argument() {

@@ -7,6 +7,7 @@ Differences for all Applications:
   A Kustomization moves all its objects to the destination's namespace, also those that name another.
   Deleting a HelmRelease uninstalls its release, also without Argo CD's finalizer.
   Argo CD's hooks, sync waves and custom health checks have no effect.
+  A render uses the checkout as it is, whatever the revision, and assumes a cluster without CRDs.
 ";
 
 /// A heading names up to this many objects, also if they are most of their kind.

@@ -6,7 +6,7 @@ use kogge_model::{
     yaml::{self, Reading},
 };
 
-use super::{convert::convert, input::Input};
+use super::{convert::convert, input::Input, render::Rendered};
 
 /// `files` are the checkout of `https://git.example.com/shop`.
 pub fn input(manifests: &str, files: &[(&str, &str)]) -> Input {
@@ -19,6 +19,7 @@ pub fn input(manifests: &str, files: &[(&str, &str)]) -> Input {
     Input {
         objects: documents.into_iter().map(|it| it.value).collect(),
         checkouts: (!files.is_empty()).then_some(checkout).into_iter().collect(),
+        render: Box::new(|_, _| Rendered::default()),
         clusters: BTreeMap::new(),
         default_branch: "main".to_owned(),
         namespace: "kogge-system".to_owned(),

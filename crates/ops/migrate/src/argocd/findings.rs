@@ -11,6 +11,7 @@ use kogge_argo_render::installation;
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},
+    text::list,
     yaml::{self, Document, Reading},
 };
 use serde_json::{Value, json};
@@ -185,11 +186,7 @@ fn named<'a>(objects: impl Iterator<Item = &'a Value>) -> Option<String> {
         let name = if name.is_empty() { text(object, "/metadata/generateName") } else { &name };
         format!("{kind} {}", format!("{namespace}/{name}").trim_start_matches('/'))
     };
-    let mut names: Vec<String> = objects.map(name).collect();
-    let more = names.len().saturating_sub(MOST_NAMED);
-    names.truncate(MOST_NAMED);
-    let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
-    (!names.is_empty()).then(|| names.join(", ") + &rest)
+    Some(list(objects.map(name), MOST_NAMED)).filter(|it| !it.is_empty())
 }
 
 fn has_generated_name(text: &str) -> bool {

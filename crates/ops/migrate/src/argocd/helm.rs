@@ -70,6 +70,11 @@ fn chart(source: &mut Fields, origin: &Origin<'_>, app: &Context<'_>) -> Part {
         // Argo CD deploys each commit, also if the chart keeps its version.
         let path = format!("./{}", origin.path);
         part.spec["chart"]["spec"] = json!({"chart": path, "reconcileStrategy": "Revision"});
+        if part.source.spec["ref"]["branch"].is_string() {
+            let note = "each commit to the branch upgrades this chart and can restart its pods; \
+                        see reconcileStrategy";
+            source.note("path", note);
+        }
         part.search = origin.has("Chart.yaml").then(|| charts::search_checkout(origin));
     }
     part

@@ -123,6 +123,7 @@ spec:
       its chart was not searched for system objects, which templates would lack; add --chart-instances (downloads are off)
       spec.sources[0].helm.valueFiles: files of other sources are copied, so later commits have no effect
     Application web:
+      spec.source.path: each commit to the branch upgrades this chart and can restart its pods; see reconcileStrategy
       spec.source.targetRevision: HEAD becomes main; see --default-branch
       spec.syncPolicy.automated.prune: is off, but a Helm upgrade always prunes
       web is suspended: Argo CD syncs it only by hand

@@ -1,6 +1,8 @@
 //! The templates of this hub: their replicas, and the policy that a binding records for them.
 
 use kogge_api::{
+    argo::SECRET_TYPE,
+    hub_annotations::DERIVED_FROM,
     policy::Placement,
     work::{BindingSpec, ResourceBinding, policy_name},
 };
@@ -16,13 +18,27 @@ pub fn is_template(cache: &Cache, key: &ObjectKey) -> bool {
     bindings::may_be_placed(key)
         && (!is_optional || kinds::is_left_to_clusters(cache, key))
         && !kinds::runs_argo(cache, key)
+        && !is_credential(cache, key)
+}
+
+/// Whether a Secret has the hub's credentials for a repository of Applications. One that a policy has
+/// placed before stays placed, since an Argo CD on a cluster may need it.
+fn is_credential(cache: &Cache, key: &ObjectKey) -> bool {
+    if !key.group.is_empty() || key.kind != "Secret" || !kinds::runs_applications(cache) {
+        return false;
+    }
+    let stored = cache.get(key).filter(|it| it.mentions(SECRET_TYPE) || it.mentions(DERIVED_FROM));
+    let is_marked = stored.map(|it| it.value()).is_some_and(|secret| {
+        object::label(&secret, SECRET_TYPE).or(object::annotation(&secret, DERIVED_FROM)).is_some()
+    });
+    is_marked && bindings::keys_for(key).iter().all(|it| cache.get(it).is_none())
 }
 
 /// The keys of all templates.
 pub fn all(cache: &Cache) -> Vec<ObjectKey> {
     let mut kinds = cache.kinds();
     kinds.retain(|(group, kind)| is_template(cache, &ObjectKey::new(group, kind, "any", "any")));
-    cache.keys(|id| kinds.contains(id)).into_iter().filter(bindings::may_be_placed).collect()
+    cache.keys(|id| kinds.contains(id)).into_iter().filter(|it| is_template(cache, it)).collect()
 }
 
 /// The namespace that is placed with a template. `None` for those that every cluster has.

@@ -18,9 +18,6 @@ use crate::{sources, sync};
 /// With this finalizer, or one that starts with it, the deletion of an Application deletes its objects.
 pub const FINALIZER: &str = "resources-finalizer.argocd.argoproj.io";
 
-/// Argo CD's default time between two comparisons.
-pub const INTERVAL: &str = "3m";
-
 const SKIP_RECONCILE: &str = "argocd.argoproj.io/skip-reconcile";
 
 /// The starts of the annotations that tell a writer or the hub how to treat the Kustomization.
@@ -36,8 +33,9 @@ pub fn is_argos(finalizer: &str) -> bool {
 pub fn to_kustomization(application: &Value, stored_on: &str) -> Result<Value, String> {
     let mut application = application.clone();
     drop_nulls(&mut application);
-    let Object { metadata, spec, .. } =
-        kogge_api::read::<Object<ApplicationSpec, Value>>(&application).map_err(|it| it.cause)?;
+    let read: Result<Object<ApplicationSpec, Value>, _> =
+        serde_path_to_error::deserialize(&application);
+    let Object { metadata, spec, .. } = read.map_err(|it| it.to_string())?;
     let mut annotations = metadata.annotations;
     annotations.retain(|name, _| may_copy(name) && name != LAST_APPLIED);
     let mut active = annotations.clone();
@@ -49,7 +47,7 @@ pub fn to_kustomization(application: &Value, stored_on: &str) -> Result<Value, S
     let mut references = sources::references(&spec).into_iter();
     let cascades = metadata.finalizers.iter().any(|it| it.starts_with(FINALIZER));
     let mut own = json!({
-        "interval": INTERVAL,
+        "interval": sources::INTERVAL,
         "prune": sync::prunes(&spec),
         "deletionPolicy": if cascades { "Delete" } else { "Orphan" },
         "sourceRef": references.next().unwrap_or_else(sources::missing),

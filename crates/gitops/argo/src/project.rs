@@ -41,6 +41,9 @@ pub struct Target {
     pub name: String,
     pub server: String,
     pub namespace: String,
+    /// All names and URLs of the cluster. A denial of any of them counts.
+    #[serde(skip)]
+    pub aliases: Vec<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -133,7 +136,9 @@ impl Project {
 
     fn check_target(&self, to: &Target) -> Result<(), Refusal> {
         let answers: Vec<_> = self.destinations.iter().map(|it| it.answer(to)).collect();
-        if answers.contains(&Answer::Yes) && !answers.contains(&Answer::Denied) {
+        let is_denied =
+            |to: Target| self.destinations.iter().any(|it| it.answer(&to) == Answer::Denied);
+        if answers.contains(&Answer::Yes) && !to.spellings().any(is_denied) {
             return Ok(());
         }
         Err(self.denied(&format!("namespace {:?} on {}", to.namespace, to.name), "destinations"))
@@ -172,6 +177,17 @@ fn answer(syntax: Syntax, pattern: &str, text: &str) -> Answer {
 }
 
 impl Target {
+    /// This target, and then the same with each other name or URL of its cluster.
+    fn spellings(&self) -> impl Iterator<Item = Self> {
+        let others = self.aliases.iter().map(|alias| {
+            let mut other = self.clone();
+            let field = if alias.contains("://") { &mut other.server } else { &mut other.name };
+            field.clone_from(alias);
+            other
+        });
+        std::iter::once(self.clone()).chain(others)
+    }
+
     fn answer(&self, to: &Self) -> Answer {
         use Answer::{Denied, No, Yes};
         let name = answer(Syntax::Argo, &self.name, &to.name);
@@ -203,6 +219,7 @@ impl Window {
         has(&self.applications, application)
             || has(&self.clusters, &to.name)
             || has(&self.clusters, &to.server)
+            || to.aliases.iter().any(|it| has(&self.clusters, it))
             || has(&self.namespaces, &to.namespace)
     }
 }
@@ -216,7 +233,12 @@ mod tests {
     }
 
     fn on(name: &str, namespace: &str) -> Target {
-        Target { name: name.into(), server: format!("https://{name}"), namespace: namespace.into() }
+        Target {
+            name: name.into(),
+            server: format!("https://{name}"),
+            namespace: namespace.into(),
+            aliases: Vec::new(),
+        }
     }
 
     #[test]

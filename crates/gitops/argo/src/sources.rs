@@ -12,7 +12,8 @@ use kogge_api::{
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
-use crate::convert::INTERVAL;
+/// Argo CD's default time between two comparisons.
+pub const INTERVAL: &str = "3m";
 
 /// The start of each name.
 pub const PREFIX: &str = "argo-";

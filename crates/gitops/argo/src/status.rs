@@ -86,7 +86,9 @@ fn with_message(health: LiveHealth, message: &str) -> Value {
             return json!({"status": "Healthy"});
         }
         LiveHealth::NotReported | LiveHealth::ClusterNotReady => "Unknown",
-        LiveHealth::ReportPending | LiveHealth::Progressing | LiveHealth::NotReady => "Progressing",
+        LiveHealth::ReportPending | LiveHealth::Progressing | LiveHealth::NotReady => {
+            reason::PROGRESSING
+        }
         LiveHealth::ObjectMissing => "Missing",
         LiveHealth::RepairFailed
         | LiveHealth::PodFailure

@@ -1,7 +1,8 @@
 //! Finds the AppProject of an Application of Argo CD, and checks the Application by it.
 
 use kogge_api::{
-    argo::{APPLICATION, Definition, IN_CLUSTER, PROJECT},
+    ObjectMeta,
+    argo::{APPLICATION, Definition, IN_CLUSTER, IN_CLUSTER_NAME, IN_CLUSTER_SERVER, PROJECT},
     flux::{Instance, Kustomization},
 };
 use kogge_argo::{
@@ -17,7 +18,8 @@ use serde_json::Value;
 
 use crate::{context::Context, destination::Destination};
 
-/// A project from the same cluster's results comes before one that a user has written.
+/// A project from the same cluster's results comes before one that a user has written. An Application that a
+/// user has written also has the projects from Git.
 pub fn project_of(
     cache: &Cache,
     namespace: &str,
@@ -26,7 +28,34 @@ pub fn project_of(
     let name = project::name_of(&definition.spec);
     let plain = PROJECT.key(namespace, name);
     let stored = cache.unmanaged(&key_on(&definition.stored_on, &plain));
-    Project::read(name, stored.or_else(|| cache.unmanaged(&plain)).as_ref())
+    let from_git = || {
+        let all = cache.with_prefix(&key_on("", &plain), |_| true).into_iter();
+        let is_it = |project: &Value| {
+            Instance::of(project)
+                .is_some_and(|it| key_on(it.cluster, &plain).name == object::name(project))
+        };
+        all.map(|it| it.unmanaged()).find(is_it).filter(|_| definition.stored_on.is_empty())
+    };
+    Project::read(name, stored.or_else(|| cache.unmanaged(&plain)).or_else(from_git).as_ref())
+}
+
+/// Says for an object whether the deletion of an instance leaves it alone. As in Argo CD, that holds for CRDs
+/// and for what the project forbids.
+pub fn spared(hub: &Context, instance: &Kustomization) -> impl Fn(&ObjectKey) -> bool + use<> {
+    let Kustomization { metadata, spec, .. } = instance;
+    let limits = spec.application().ok().flatten().and_then(|definition| {
+        let project = project_of(&hub.cache, &metadata.namespace, &definition).ok()?;
+        Some(Limits { project, target: target(hub, &definition, metadata) })
+    });
+    move |key| {
+        let forbids = |it: &Limits| it.project.check_object(key, &it.target).is_err();
+        key.is_definition() || limits.as_ref().is_some_and(forbids)
+    }
+}
+
+/// Whether somebody removes the Applications as a whole, by their namespace. That must not empty the clusters.
+pub fn are_uninstalled(cache: &Cache, namespace: &str) -> bool {
+    cache.get(&ObjectKey::new("", "Namespace", "", namespace)).is_some_and(|it| it.is_deleting())
 }
 
 /// The limits of one instance.
@@ -46,8 +75,7 @@ impl Limits {
         references.extend(spec.further_sources().map_err(invalid)?);
         support::check(&definition.spec, &references)?;
         let project = project_of(&hub.cache, &metadata.namespace, &definition)?;
-        let cluster = Instance::of_metadata(metadata).map_or("", |it| it.cluster);
-        let target = target(hub, &definition, cluster);
+        let target = target(hub, &definition, metadata);
         project.check(Instance::plain_name(metadata), &definition.spec, &target)?;
         Ok(Some(Self { project, target }))
     }
@@ -98,21 +126,28 @@ impl Limits {
     }
 }
 
-/// The name and the URL that Argo CD would have for a cluster.
-fn target(hub: &Context, definition: &Definition, cluster: &str) -> Target {
+/// The name and the URL that Argo CD would have for the cluster of an instance, and all others that it has.
+fn target(hub: &Context, definition: &Definition, instance: &ObjectMeta) -> Target {
+    let cluster = Instance::of_metadata(instance).map_or("", |it| it.cluster);
     let destination = &definition.spec.destination;
-    let namespace = destination.namespace.clone();
-    if destination.is_in_cluster() {
-        let [name, server] = IN_CLUSTER.map(str::to_owned);
-        return Target { name, server, namespace };
-    }
+    let given = [destination.cluster()];
+    let given = if destination.is_in_cluster() { &IN_CLUSTER[..] } else { &given[..] };
     let fleet = hub.fleet.all_clusters();
     let found = fleet.iter().find(|it| it.name == cluster);
     let known = found.into_iter().flat_map(|it| aliases(it).chain([it.endpoint.as_str()]));
-    let known: Vec<&str> = [destination.cluster()].into_iter().chain(known).collect();
+    let mut known: Vec<&str> = given.iter().copied().chain(known).chain([cluster]).collect();
+    if known.contains(&IN_CLUSTER_NAME) || known.contains(&IN_CLUSTER_SERVER) {
+        known.extend(IN_CLUSTER);
+    }
+    known.retain(|it| !it.is_empty());
     let first = |is_url: bool| {
-        let fitting = known.iter().find(|it| !it.is_empty() && it.contains("://") == is_url);
+        let fitting = known.iter().find(|it| it.contains("://") == is_url);
         fitting.map_or(cluster, |it| it).to_owned()
     };
-    Target { name: first(false), server: first(true), namespace }
+    Target {
+        name: first(false),
+        server: first(true),
+        namespace: destination.namespace.clone(),
+        aliases: known.iter().map(|it| (*it).to_owned()).collect(),
+    }
 }

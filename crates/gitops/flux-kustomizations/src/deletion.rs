@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use kogge_api::{
+    argo::Definition,
     flux::{InventoryEntry, Kustomization, SyncPart},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
+use kogge_argo::sync::is_automated;
 use kogge_client::Error;
 use kogge_engine::runner::Requeue;
 use kogge_flux_core::{
+    applications,
     destination::{Clients, Destination, Place},
     rules::ownership::named,
 };
@@ -66,7 +69,10 @@ impl KustomizationController {
             return Ok(None);
         }
         let kustomization = &syncing::with_hook_objects(kustomization);
+        let is_uninstalled = Definition::of(object).is_some()
+            && applications::are_uninstalled(&self.hub.cache, &me.namespace);
         if deletes_objects(&kustomization.spec)
+            && !is_uninstalled
             && !removal::keeps_objects(&self.hub, &Owner::of(object.clone()))
             && let Some(again) = Box::pin(self.remove_all(me, kustomization, object)).await?
         {
@@ -198,12 +204,21 @@ impl KustomizationController {
     ) -> Result<Requeue, Stop> {
         let Applier { me, to, owner, kustomization, .. } = applier;
         let Some(options) = syncing::options_of(kustomization) else { return Ok(None) };
+        let is_spared = applications::spared(&self.hub, kustomization);
         plan.delete.retain(|entry| {
-            let live = inventory::key(entry).and_then(|key| to.value(&key)).unwrap_or_default();
+            let key = inventory::key(entry).unwrap_or_default();
+            let live = to.value(&key).unwrap_or_default();
             !options.of_object(&live).has("Delete", "false")
+                && (to.is_on_hub(&key) || !is_spared(&key))
         });
+        let parent = owner.parent(&self.hub.cache).filter(|it| !it.is_deleting());
+        let definition = parent.and_then(|it| Definition::of(&it.stored));
+        let moves_by_hand = definition.is_some_and(|it| !is_automated(&it.spec));
+        let first = plan.delete.iter().find_map(inventory::key).filter(|_| moves_by_hand);
+        let moved =
+            first.map(|key| format!("{key} belongs to an Application that syncs only by hand"));
         let deletion = gate::Deletion {
-            unasked: applier.unconfirmed(plan, "Delete"),
+            unasked: applier.unconfirmed(plan, "Delete").or(moved),
             is_approved: owner.is_approved(),
             commands: vec![("delete it", gate::approval(me))],
             ..gate::Deletion::default()

@@ -211,7 +211,8 @@ impl Search<'_> {
         // The first has named all its objects, and the second waits for an owner that will never be ready.
         let waits_for_removal = why == reason::OBJECT_CONFLICT
             || self.owner.is_deleting() && other.dependencies().contains(&self.owner.key);
-        if other.spec.suspend || waits_for_removal {
+        let waits_for_person = other.spec.suspend || why == reason::WAITING_FOR_SYNC;
+        if waits_for_person || waits_for_removal {
             return false;
         }
         // This removal passes the gate, so the cluster has just opened for the other owner too.

@@ -138,6 +138,8 @@ impl<'a> Hooks<'a> {
         for (position, at) in step.hooks.iter().enumerate() {
             places.push(self.enter(step, position, &all[*at]).await?);
         }
+        // After a restore of the hub, the cluster may have the hooks of this very sync.
+        self.observe().await?;
         let mut obstacle = None;
         for (place, at) in places.iter().zip(&step.hooks) {
             let hook = &self.sync.hooks[*place];

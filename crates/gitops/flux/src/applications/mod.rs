@@ -96,7 +96,7 @@ impl ApplicationController {
         let ObjectKey { namespace, name, .. } = &ObjectKey::of(&application);
         let finalizers = object::items(&application, "/metadata/finalizers");
         let has = |start: &str| {
-            finalizers.iter().any(|it| it.as_str().is_some_and(|it| it.starts_with(start)))
+            finalizers.iter().filter_map(Value::as_str).any(|it| it.starts_with(start))
         };
         if let Some(stored) = stored {
             return self.delete(&stored, has(convert::FINALIZER)).await;

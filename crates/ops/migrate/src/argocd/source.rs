@@ -9,7 +9,7 @@ use super::{
     input::{Checkout, Input, data},
 };
 
-pub use kogge_argo::convert::INTERVAL;
+pub use kogge_argo::sources::INTERVAL;
 
 /// A GitRepository, OCIRepository or HelmRepository without its name.
 #[derive(Clone, Debug, PartialEq)]

@@ -111,3 +111,29 @@ fn applications_stay_plain_objects_until_an_admin_asks() {
     assert_eq!(hub.get("kustomizations -n argocd -o name"), "");
     assert!(hub.try_apply(KINDS).unwrap_err().contains("a policy places"));
 }
+
+#[test]
+fn wildcard_policy_places_no_credentials_of_a_repository() {
+    let argo = Argo::with(&[settings(1)]);
+    let secret = |name: &str, labels: &str| {
+        format!(
+            "---
+apiVersion: v1
+kind: Secret
+metadata: {{name: {name}, namespace: argocd, labels: {{{labels}}}}}
+stringData: {{url: '{}', username: ci, password: secret}}
+",
+            argo.repository.url()
+        )
+    };
+    argo.hub.apply(
+        secret("login", "argocd.argoproj.io/secret-type: repository") + &secret("plain", ""),
+    );
+    argo.hub.apply(argo.application("shop", "shop", "member2"));
+    argo.hub.shows("get secrets -n argocd -o name", "argo-");
+    argo.rig.pass_seconds(60);
+    assert_eq!(
+        argo.rig.cluster("member1").get("secrets -n argocd -o jsonpath={.items[*].metadata.name}"),
+        "plain"
+    );
+}

@@ -97,7 +97,11 @@ fn tenant_gets_no_more_than_its_namespace() {
     argo.rig.pass_seconds(200);
     argo.rig.cluster("member2").lacks("deployment web");
 
-    argo.hub.apply(namespace("team") + &binding("team", "admin", "kind: User, name: ann"));
+    let role = "---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: flux},
+  rules: [{apiGroups: [kustomize.toolkit.fluxcd.io], resources: ['*'], verbs: ['*']}]}
+";
+    argo.hub.apply(namespace("team") + role + &binding("team", "flux", "kind: User, name: ann"));
     let mut own = argo.hub.find(&kogge_api::kind::KUSTOMIZATION.key("argocd", "shop")).unwrap();
     own["metadata"] = serde_json::json!({"name": "own", "namespace": "team"});
     let refusal = argo.hub.as_user("ann").try_apply(own).unwrap_err();

@@ -2,6 +2,7 @@
 
 mod applications;
 mod children;
+mod deletions;
 mod fleet;
 mod histories;
 mod projects;

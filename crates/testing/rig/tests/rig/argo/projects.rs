@@ -55,3 +55,32 @@ fn project_from_git_limits_the_applications_beside_it() {
     argo.commit(&[("apps/all.yaml", wider + &child)]);
     argo.shows("shop", "Synced Healthy");
 }
+
+#[test]
+fn default_project_from_git_limits_an_application_from_kubectl() {
+    let argo = Argo::with(&[("shop/all.yaml", config_map("default", "shop", 1))]);
+    let narrow = project("*", "").replace("name: team", "name: default");
+    argo.repository.commit(&[(
+        "apps/all.yaml",
+        narrow.replace("namespace: default", "namespace: argocd").replace("member*", "*"),
+    )]);
+    let root = argo.application("root", "apps", "in-cluster");
+    argo.hub.apply(root.replace("namespace: default", "namespace: argocd"));
+    argo.shows("root", "Synced");
+    argo.hub.apply(argo.application("shop", "shop", "member2"));
+    argo.shows("shop", r#"does not allow namespace "default""#);
+}
+
+#[test]
+fn denied_cluster_is_denied_under_each_of_its_names() {
+    let argo = Argo::with(&[("shop/all.yaml", config_map("default", "shop", 1))]);
+    argo.hub.apply(
+        project("*", "").replace("name: 'member*'", "server: '!https://kubernetes.default.svc'"),
+    );
+    for (cluster, want) in [("member1", "see its spec.destinations"), ("member2", "Synced Healthy")]
+    {
+        let application = argo.application(cluster, "shop", cluster);
+        argo.hub.apply(application.replace("project: default", "project: team"));
+        argo.shows(cluster, want);
+    }
+}

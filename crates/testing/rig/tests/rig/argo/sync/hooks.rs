@@ -228,3 +228,17 @@ fn helm_hook_keeps_its_config_until_the_sync_ends() {
     app.shop.cluster.wait_gone("get configmap a");
     app.shop.cluster.wait_gone("get job migrate");
 }
+
+#[test]
+fn restore_from_before_a_commit_does_not_repeat_its_migration() {
+    let mut app = App::with(&release("1"), HEALING);
+    app.watch(40);
+    let backup = app.shop.rig.copy_store();
+    app.commit(&release("2"));
+    assert_eq!(app.watch(120), "+migrate:2 -migrate:2 web:2");
+    app.shop.rig.recover(backup);
+    app.watch(60);
+    assert!(app.shop.rig.end_recovery());
+    assert_eq!(app.watch(200), "");
+    assert_eq!(app.status("sync.phase"), "Succeeded");
+}

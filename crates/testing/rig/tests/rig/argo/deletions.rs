@@ -1,0 +1,87 @@
+//! The objects that stay when an Application goes or moves.
+
+use kogge_rig::instances::{claim, config_map};
+
+use super::{AUTOMATED, Argo};
+
+const DEFINITION: &str = "---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: queues.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Queue, plural: queues}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+";
+
+fn shop(more: &str) -> Argo {
+    let objects = claim("default", "data") + &config_map("default", "shop", 1) + more;
+    let argo = Argo::with(&[("shop/all.yaml", objects)]);
+    argo.hub.apply(argo.application("shop", "shop", "member2"));
+    argo.shows("shop", "Synced");
+    argo
+}
+
+#[test]
+fn deletion_of_the_namespace_on_the_hub_leaves_the_objects() {
+    let argo = shop("");
+    let uids = || ["pvc data", "configmap shop"].map(|it| argo.uid("member2", it));
+    let before = uids();
+    let definition = kogge_owners::kinds::application_definition();
+    assert!(argo.hub.remove(&definition, "Background").unwrap_err().contains("must stay"));
+    argo.hub.delete("namespace argocd");
+    argo.rig.pass_seconds(600);
+    assert_eq!(uids(), before);
+}
+
+#[test]
+fn deletion_spares_definitions_and_what_the_project_forbids() {
+    let argo = shop(DEFINITION);
+    let uids = || ["pvc data", "crd queues.example.com"].map(|it| argo.uid("member2", it));
+    let before = uids();
+    argo.hub.apply(
+        "apiVersion: argoproj.io/v1alpha1
+kind: AppProject
+metadata: {name: default, namespace: argocd}
+spec:
+  sourceRepos: ['*']
+  destinations: [{name: '*', namespace: '*'}]
+  clusterResourceWhitelist: [{group: '*', kind: '*'}]
+  namespaceResourceBlacklist: [{group: '', kind: PersistentVolumeClaim}]
+",
+    );
+    argo.hub.delete("application shop -n argocd");
+    argo.rig.cluster("member2").lacks("configmap shop");
+    argo.hub.lacks("application shop -n argocd");
+    assert_eq!(uids(), before);
+}
+
+#[test]
+fn manual_application_leaves_its_cluster_only_after_an_approval() {
+    let argo = Argo::with(&[("shop/all.yaml", config_map("default", "shop", 1))]);
+    argo.hub.apply(argo.application("shop", "shop", "member2"));
+    argo.shows("shop", "Synced");
+    let before = argo.uid("member2", "configmap shop");
+    argo.hub.apply(argo.application("shop", "shop", "member1").replace(AUTOMATED, ""));
+    argo.rig.pass_seconds(1200);
+    assert_eq!(argo.uid("member2", "configmap shop"), before);
+    argo.hub.annotate("kustomization shop.member2 -n argocd", "kogge.dev/approve-deletions=true");
+    argo.rig.cluster("member2").lacks("configmap shop");
+}
+
+#[test]
+fn pending_manual_sync_delays_no_other_deletion() {
+    let [shop, blog] = ["shop", "blog"].map(|it| config_map("default", it, 1));
+    let argo = Argo::with(&[("shop/all.yaml", shop), ("blog/all.yaml", blog)]);
+    argo.hub.apply(argo.application("shop", "shop", "member2"));
+    argo.hub.apply(argo.application("blog", "blog", "member2").replace(AUTOMATED, ""));
+    argo.shows("shop", "Synced");
+    argo.shows("blog", "OutOfSync");
+    argo.hub.delete("application shop -n argocd");
+    argo.rig.pass_seconds(60);
+    assert_eq!(
+        argo.hub.get("applications -n argocd -o jsonpath={.items[*].metadata.name}"),
+        "blog"
+    );
+}

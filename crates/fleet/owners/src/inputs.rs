@@ -1,6 +1,7 @@
 //! The inputs of an instance. Only instances with the same ones stand in for each other.
 
 use kogge_api::{
+    argo::{Definition, Source},
     flux::{INSTANCE_OF, Instance},
     kind::{GIT_REPOSITORY, KUSTOMIZATION},
 };
@@ -48,9 +49,29 @@ impl Inputs {
             None => json!([namespace, name.trim_end_matches(&Instance::name_on_hub("", cluster))]),
         };
         let path = text(owner, "/spec/path").split('/').filter(|it| !matches!(*it, "" | "."));
-        Self {
-            origin: json!([place, path.collect::<Vec<_>>()]).to_string(),
-            reference: source["spec"]["ref"].to_string(),
+        let mut origin = vec![place, json!(path.collect::<Vec<_>>())];
+        // An Application of Argo CD has its paths and values in its sources.
+        if let Some(Definition { spec, .. }) = Definition::of(owner) {
+            let sources = spec.all_sources().iter().cloned();
+            origin.extend(sources.map(|it| json!(Source { target_revision: String::new(), ..it })));
         }
+        Self { origin: json!(origin).to_string(), reference: source["spec"]["ref"].to_string() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn applications_of_one_repository_differ_by_their_paths_and_values() {
+        let origin = |source: Value| {
+            let owner = json!({"spec": {"application": {"spec": {"source": source}}}});
+            Inputs::of_kustomization(&Cache::default(), &owner, "eu").origin
+        };
+        let production = origin(json!({"path": "production"}));
+        assert_eq!(production, origin(json!({"path": "production", "targetRevision": "v2"})));
+        assert_ne!(production, origin(json!({"path": "staging"})));
+        assert_ne!(production, origin(json!({"path": "production", "helm": {"values": "a: 1"}})));
     }
 }

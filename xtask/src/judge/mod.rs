@@ -9,6 +9,7 @@ mod ginkgo;
 mod grpc;
 mod inputs;
 mod karmada;
+mod templates;
 mod traffic;
 
 use std::fs;
@@ -94,6 +95,8 @@ enum Judge {
         #[arg(long, value_name = "SEED", default_value_t = 0)]
         first_seed: u64,
     },
+    /// Go's real text/template and Sprig: the templates of ApplicationSets give the same text. Needs Go
+    Templates(templates::Args),
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
@@ -105,6 +108,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Judge::Inputs { objects } => return inputs::run(*objects),
         Judge::Karmada(args) => return karmada::run(args),
         Judge::Conformance(args) => return conformance::run(args),
+        Judge::Templates(args) => return templates::run(args),
         Judge::Clouds => return clouds::run(),
         Judge::Grpc => return grpc::run(),
         Judge::ClusterApi => return cluster_api::run(),

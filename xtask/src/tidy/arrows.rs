@@ -6,8 +6,8 @@
 use super::Finding;
 
 /// The crates without IO. Each may use those before it.
-const PURE: &str = "derive goyaml model cel api schema cloud scheduling autoscale gossip placement sync health \
-                    dns why plan sops argo notify backup cost checks";
+const PURE: &str = "derive goyaml model cel gotemplate api schema cloud scheduling autoscale gossip placement \
+                    sync health dns why plan sops argo notify backup cost checks";
 
 /// The other crates, each with the crates that it may use besides the pure ones. The binary and
 /// xtask may use all.
@@ -102,7 +102,7 @@ const WITH_IO: &[(&str, &str)] = &[
 ];
 
 /// The crates in the folder `base`. They use no others.
-const BASE: &str = "derive goyaml cel model api files fetch identity metrics client";
+const BASE: &str = "derive goyaml gotemplate cel model api files fetch identity metrics client";
 
 /// Dependencies that do IO, or read clocks or random numbers. Pure crates may not use them.
 const OUTSIDE: [&str; 11] = [

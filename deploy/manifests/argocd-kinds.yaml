@@ -36,3 +36,23 @@ spec:
     storage: true
     schema:
       openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: applicationsets.argoproj.io
+spec:
+  group: argoproj.io
+  scope: Namespaced
+  names: {kind: ApplicationSet, plural: applicationsets, shortNames: [appset, appsets]}
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema:
+      openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}
+    additionalPrinterColumns:
+    - {name: Applications, type: integer, jsonPath: .status.resourcesCount}
+    - {name: Up to date, type: string, jsonPath: '.status.conditions[?(@.type=="ResourcesUpToDate")].status'}
+    - {name: Message, type: string, jsonPath: '.status.conditions[?(@.type=="ResourcesUpToDate")].message'}

@@ -2,12 +2,13 @@
 
 use kogge_api::{
     Kind,
-    argo::{APPLICATION, Definition},
+    argo::{APPLICATION, APPLICATION_SET, runs_either},
     kind::KUSTOMIZATION,
     read,
 };
+use kogge_argo::set::convert::kustomization_name;
 use kogge_client::{Client, Error};
-use kogge_model::Resource;
+use kogge_model::{ObjectKey, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -69,17 +70,19 @@ pub async fn similar_object(
     kogge_model::text::suggestion(name, all.iter().map(kogge_model::object::name))
 }
 
-/// An Application of Argo CD that the hub runs stands for its Kustomization.
-pub async fn running(hub: &Client, resource: Resource, namespace: &str, name: &str) -> Resource {
-    if resource.group != APPLICATION.group || resource.kind != APPLICATION.name {
-        return resource;
-    }
-    let owner = hub.get(&KUSTOMIZATION.resource(), namespace, name).await;
-    if owner.is_ok_and(|it| Definition::of(&it).is_some()) {
-        KUSTOMIZATION.resource()
-    } else {
-        resource
-    }
+/// An Application or an ApplicationSet of Argo CD that the hub runs stands for its Kustomization. Returns
+/// the name of that.
+pub async fn running(
+    hub: &Client,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> Option<String> {
+    let key = ObjectKey::new(&resource.group, &resource.kind, namespace, name);
+    let own = APPLICATION.matches(&key).then(|| name.to_owned());
+    let name = own.or(APPLICATION_SET.matches(&key).then(|| kustomization_name(name)))?;
+    let owner = hub.get(&KUSTOMIZATION.resource(), namespace, &name).await.ok()?;
+    runs_either(&owner).then_some(name)
 }
 
 /// Reads the object that a user has named as in [`split`]. A kind without namespaces ignores `namespace`.
@@ -94,7 +97,9 @@ pub async fn named_object(
         anyhow::bail!("the hub has no kind {kind:?}{}", suggestion(hub, kind).await)
     };
     let namespace = if resource.namespaced { namespace } else { "" };
-    let resource = running(hub, resource, namespace, name).await;
+    let runner = running(hub, &resource, namespace, name).await;
+    let resource = if runner.is_some() { KUSTOMIZATION.resource() } else { resource };
+    let name = runner.as_deref().unwrap_or(name);
     match hub.get(&resource, namespace, name).await {
         Err(error) if error.is_not_found() => {
             anyhow::bail!(

@@ -1,4 +1,4 @@
-//! Argo CD's Application and AppProject, and the field of a Kustomization that runs an Application.
+//! Argo CD's Application, ApplicationSet and AppProject, and the fields of a Kustomization that runs one.
 //!
 //! These kinds are not built in. Their CRDs are on the hub, with the annotation [`RUN_ON_HUB`].
 
@@ -20,6 +20,9 @@ pub const APPLICATION_SET: Kind =
 
 /// With `true` on the CRD of Applications, the hub runs them. Otherwise they are plain objects.
 pub const RUN_ON_HUB: &str = "kogge.dev/run-on-hub";
+
+/// The label of the Applications that the steps of a RollingSync select. Its value is the name of the set.
+pub const ROLLING_SYNC: &str = "kogge.dev/rolling-sync";
 
 /// Argo CD's label on its Secrets for clusters and repositories.
 pub const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
@@ -50,6 +53,40 @@ impl Definition {
     pub fn of(kustomization: &Value) -> Option<Self> {
         Self::deserialize(kustomization["spec"].get("application")?).ok()
     }
+}
+
+/// `spec.applicationSet` of a Kustomization: the ApplicationSet whose Applications it writes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SetDefinition {
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
+    /// The cluster of the instance whose result has the set. Empty for other sets.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub stored_on: String,
+    pub spec: Value,
+}
+
+impl SetDefinition {
+    /// `None` for any other object than such a Kustomization.
+    pub fn of(kustomization: &Value) -> Option<Self> {
+        Self::deserialize(kustomization["spec"].get("applicationSet")?).ok()
+    }
+}
+
+pub fn runs_set(kustomization: &Value) -> bool {
+    !kustomization["spec"]["applicationSet"].is_null()
+}
+
+/// Whether a Kustomization runs an Application or an ApplicationSet.
+pub fn runs_either(kustomization: &Value) -> bool {
+    !kustomization["spec"]["application"].is_null() || runs_set(kustomization)
+}
+
+/// The cluster of the instance that has brought an Application or a set, directly or through a set.
+pub fn stored_on(kustomization: &Value) -> Option<&str> {
+    let spec = &kustomization["spec"];
+    ["application", "applicationSet"].iter().find_map(|it| spec[it]["storedOn"].as_str())
 }
 
 /// Each `rest` has the fields without a type, so that their use can be reported.
@@ -150,6 +187,17 @@ pub(crate) fn definition_schema() -> Schema {
             ("finalizers", list("Finalizers of the Application.", text("Name."))),
             ("storedOn", text("Cluster of the instance whose result has the Application.")),
             ("spec", anything("Spec of the Application.")),
+        ],
+    )
+}
+
+pub(crate) fn set_schema() -> Schema {
+    object(
+        "ApplicationSet of Argo CD that this Kustomization runs. The hub writes this field.",
+        [
+            ("annotations", map("Annotations of the ApplicationSet.", text("Value."))),
+            ("storedOn", text("Cluster of the instance whose result has the ApplicationSet.")),
+            ("spec", anything("Spec of the ApplicationSet.")),
         ],
     )
 }

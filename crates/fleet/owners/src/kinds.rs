@@ -11,7 +11,7 @@ use std::{
 };
 
 use kogge_api::{
-    argo::{APPLICATION, PROJECT, RUN_ON_HUB},
+    argo::{APPLICATION, APPLICATION_SET, PROJECT, RUN_ON_HUB},
     kind::ARTIFACT_GENERATOR,
 };
 use kogge_client::Client;
@@ -60,9 +60,18 @@ pub fn runs_on_hub(cache: &Cache, key: &ObjectKey) -> bool {
     is_served(&key.group, &key.kind) && !is_left_to_clusters(cache, key) || runs_argo(cache, key)
 }
 
-/// Whether this is an Application or an AppProject of Argo CD, and the hub runs those.
+/// Whether this is one of Argo CD's kinds. Argo Rollouts and Workflows have the same group.
+pub fn is_argos(key: &ObjectKey) -> bool {
+    [APPLICATION, APPLICATION_SET, PROJECT].iter().any(|it| it.matches(key))
+}
+
+/// Whether this is one of Argo CD's kinds, and the hub runs those.
 pub fn runs_argo(cache: &Cache, key: &ObjectKey) -> bool {
-    (APPLICATION.matches(key) || PROJECT.matches(key)) && runs_applications(cache)
+    is_argos(key) && runs_applications(cache)
+}
+
+pub fn set_definition() -> ObjectKey {
+    ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", &APPLICATION_SET.qualified_plural())
 }
 
 /// The CRD whose annotation lets the hub run Applications.

@@ -1,7 +1,7 @@
 //! The cluster of an Application of Argo CD. Its destination takes the place of a policy.
 
 use kogge_api::{
-    argo::{Definition, Destination, IN_CLUSTER, is_same_server, only_cluster},
+    argo::{Definition, Destination, IN_CLUSTER, is_same_server, only_cluster, runs_set},
     policy::{ClusterAffinity, PolicySpec},
 };
 use kogge_model::{object, well_known::KNOWN_AS};
@@ -24,12 +24,27 @@ pub fn find<'a>(destination: &Destination, fleet: &'a [Cluster]) -> Option<&'a C
     only_cluster(fleet, |it| aliases(it).any(is_given), |it| is_given(&it.name) || has_url(it))
 }
 
+/// Like [`find`]. For the Applications of a set from Git, `in-cluster` is the cluster of the set's writer.
+pub fn find_from<'a>(
+    stored_on: &str,
+    destination: &Destination,
+    fleet: &'a [Cluster],
+) -> Option<&'a Cluster> {
+    if destination.is_in_cluster() && !stored_on.is_empty() {
+        return fleet.iter().find(|it| it.name == stored_on);
+    }
+    find(destination, fleet)
+}
+
 /// The policy of a parent. `stored` is the user's policy that selects it.
 ///
 /// An Application for `in-cluster` follows a policy that has its name, as if each of the policy's
 /// clusters had an Argo CD.
 pub fn policy(parent: &Value, stored: Option<&Policy>, fleet: &[Cluster]) -> Option<Policy> {
-    let Some(definition) = Definition::of(parent) else { return stored.cloned() };
+    // An ApplicationSet runs once, on the hub.
+    let Some(definition) = Definition::of(parent) else {
+        return stored.filter(|_| !runs_set(parent)).cloned();
+    };
     let destination = &definition.spec.destination;
     let has_name = |policy: &&Policy| {
         policy.spec.resource_selectors.iter().any(|it| it.name == object::name(parent))
@@ -39,7 +54,7 @@ pub fn policy(parent: &Value, stored: Option<&Policy>, fleet: &[Cluster]) -> Opt
         return Some(stored.clone());
     }
     // An affinity without names would select all clusters.
-    let name = find(destination, fleet).map(|it| it.name.clone());
+    let name = find_from(&definition.stored_on, destination, fleet).map(|it| it.name.clone());
     let affinity =
         ClusterAffinity { cluster_names: vec![name.unwrap_or_default()], ..Default::default() };
     let mut spec = PolicySpec::default();

@@ -1,14 +1,14 @@
 //! Turns an Application into the Kustomization that runs it, and back.
 
 use kogge_api::{
-    Object,
+    Object, ObjectMeta,
     argo::{APPLICATION, ApplicationSpec, Definition},
     flux::INSTANCES,
     hub_annotations::may_copy,
     kind::KUSTOMIZATION,
 };
 use kogge_model::{
-    object,
+    Labels, object,
     well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED},
 };
 use serde_json::{Value, json};
@@ -29,6 +29,27 @@ pub fn is_argos(finalizer: &str) -> bool {
     finalizer.split('/').next().is_some_and(|it| it.ends_with("-finalizer.argocd.argoproj.io"))
 }
 
+/// The metadata that a Kustomization gets from an Application or an ApplicationSet.
+pub(crate) struct Copied {
+    pub labels: Labels,
+    /// For the object that shows the Kustomization.
+    pub annotations: Labels,
+    /// For the Kustomization itself.
+    pub active: Labels,
+}
+
+impl Copied {
+    pub fn of(metadata: &ObjectMeta) -> Self {
+        let mut annotations = metadata.annotations.clone();
+        annotations.retain(|name, _| may_copy(name) && name != LAST_APPLIED);
+        let mut active = annotations.clone();
+        active.retain(|name, _| name != INSTANCES && ACTIVE.iter().any(|it| name.starts_with(it)));
+        let mut labels = metadata.labels.clone();
+        labels.remove(CLUSTER_LABEL);
+        Self { labels, annotations, active }
+    }
+}
+
 /// Returns a parent. `stored_on` is the cluster of the instance whose result has the Application, if any.
 pub fn to_kustomization(application: &Value, stored_on: &str) -> Result<Value, String> {
     let mut application = application.clone();
@@ -36,25 +57,12 @@ pub fn to_kustomization(application: &Value, stored_on: &str) -> Result<Value, S
     let read: Result<Object<ApplicationSpec, Value>, _> =
         serde_path_to_error::deserialize(&application);
     let Object { metadata, spec, .. } = read.map_err(|it| it.to_string())?;
-    let mut annotations = metadata.annotations;
-    annotations.retain(|name, _| may_copy(name) && name != LAST_APPLIED);
-    let mut active = annotations.clone();
-    active.retain(|name, _| ACTIVE.iter().any(|it| name.starts_with(it)));
+    let Copied { labels, annotations, mut active } = Copied::of(&metadata);
     active.insert(INSTANCES.to_owned(), "true".to_owned());
-    let mut labels = metadata.labels;
-    labels.remove(CLUSTER_LABEL);
-
-    let mut references = sources::references(&spec).into_iter();
     let cascades = metadata.finalizers.iter().any(|it| it.starts_with(FINALIZER));
-    let mut own = json!({
-        "interval": sources::INTERVAL,
-        "prune": sync::prunes(&spec),
-        "deletionPolicy": if cascades { "Delete" } else { "Orphan" },
-        "sourceRef": references.next().unwrap_or_else(sources::missing),
-    });
-    if references.len() > 0 {
-        own["sources"] = json!(references.collect::<Vec<_>>());
-    }
+    let mut own = sources::fields(sources::references(&spec));
+    own["prune"] = sync::prunes(&spec).into();
+    own["deletionPolicy"] = if cascades { "Delete" } else { "Orphan" }.into();
     if annotations.get(SKIP_RECONCILE).is_some_and(|it| it == "true") {
         own["suspend"] = true.into();
     }
@@ -95,7 +103,7 @@ pub fn drop_writer(object: &mut Value) {
 }
 
 /// An API server drops the empty fields that charts often render. In values, a null has a meaning.
-fn drop_nulls(value: &mut Value) {
+pub(crate) fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, it| !it.is_null());

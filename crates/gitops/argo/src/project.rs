@@ -71,7 +71,12 @@ pub enum Refusal {
 
 /// The name of an Application's project.
 pub fn name_of(spec: &ApplicationSpec) -> &str {
-    if spec.project.is_empty() { DEFAULT } else { &spec.project }
+    named(&spec.project)
+}
+
+/// The name of the project that a field names.
+pub fn named(field: &str) -> &str {
+    if field.is_empty() { DEFAULT } else { field }
 }
 
 impl Project {

@@ -17,6 +17,8 @@ pub const INTERVAL: &str = "3m";
 
 /// The start of each name.
 pub const PREFIX: &str = "argo-";
+/// Stands for the source of an Application or a set that has none, since a Kustomization needs one.
+pub const NONE: &str = "argo-none";
 const LONGEST_WORD: usize = 30;
 const HASH_DIGITS: usize = 10;
 
@@ -69,14 +71,27 @@ pub fn objects(source: &Source, project: &str) -> Vec<SourceObject> {
 
 /// One reference for each source, in their order.
 pub fn references(spec: &ApplicationSpec) -> Vec<SourceRef> {
-    let all = spec.all_sources().iter();
-    all.filter_map(|it| Some(objects(it, &spec.project).last()?.reference())).collect()
+    spec.all_sources().iter().filter_map(|it| reference(it, &spec.project)).collect()
 }
 
-/// Stands for the source of an Application that has none, since a Kustomization needs one.
-pub(crate) fn missing() -> SourceRef {
-    let name = format!("{PREFIX}missing");
-    SourceRef { kind: GIT_REPOSITORY.name.into(), name, ..SourceRef::default() }
+pub(crate) fn reference(source: &Source, project: &str) -> Option<SourceRef> {
+    Some(objects(source, project).last()?.reference())
+}
+
+/// The fields of a Kustomization that reads these sources.
+pub(crate) fn fields(references: Vec<SourceRef>) -> Value {
+    let mut references = references.into_iter();
+    let none = || SourceRef {
+        kind: GIT_REPOSITORY.name.into(),
+        name: NONE.to_owned(),
+        ..SourceRef::default()
+    };
+    let first = references.next().unwrap_or_else(none);
+    let mut fields = json!({"interval": INTERVAL, "sourceRef": first});
+    if references.len() > 0 {
+        fields["sources"] = json!(references.collect::<Vec<_>>());
+    }
+    fields
 }
 
 /// The form in which URLs are compared.

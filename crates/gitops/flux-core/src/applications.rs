@@ -2,17 +2,21 @@
 
 use kogge_api::{
     ObjectMeta,
-    argo::{APPLICATION, Definition, IN_CLUSTER, IN_CLUSTER_NAME, IN_CLUSTER_SERVER, PROJECT},
+    argo::{
+        APPLICATION, APPLICATION_SET, Definition, IN_CLUSTER, IN_CLUSTER_NAME, IN_CLUSTER_SERVER,
+        PROJECT, runs_set,
+    },
     flux::{Instance, Kustomization},
 };
 use kogge_argo::{
     project::{self, Project, Refusal, Target},
+    set::convert::set_name,
     support,
 };
 use kogge_engine::cache::Cache;
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
-use kogge_owners::{lineage::key_on, owner::is_owner};
+use kogge_owners::{kinds, lineage::key_on, owner::is_owner};
 use kogge_placement::destination::aliases;
 use serde_json::Value;
 
@@ -101,6 +105,8 @@ impl Limits {
             }
             if Definition::of(value).is_some() {
                 key = APPLICATION.key(&key.namespace, object::name(value));
+            } else if let Some(name) = set_name(&key.name).filter(|_| runs_set(value)) {
+                key = APPLICATION_SET.key(&key.namespace, name);
             }
             self.project.check_object(&key, &self.target)?;
             self.check_child(to, &key)?;
@@ -111,7 +117,7 @@ impl Limits {
     /// An owner in a trusted namespace has all rights, so only a project that could give those may bring
     /// one. As in Argo CD, the right to write to the Application's own namespace counts as such.
     fn check_child(&self, to: &Destination, key: &ObjectKey) -> Result<(), Refusal> {
-        let is_argos = APPLICATION.matches(key) || PROJECT.matches(key);
+        let is_argos = kinds::is_argos(key);
         let is_free = is_argos && key.namespace == to.owner().namespace
             || !(is_argos || is_owner(key))
             || to.hub.tenants.access(&key.namespace) != Access::Machine;

@@ -23,6 +23,7 @@ pub mod reader;
 mod requests;
 mod restored;
 pub mod rules;
+pub mod set_clusters;
 pub mod stages;
 pub mod system_objects;
 pub mod upgrade;

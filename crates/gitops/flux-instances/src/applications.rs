@@ -1,4 +1,4 @@
-//! Replaces the Applications of Argo CD in a result by the Kustomizations that run them.
+//! Replaces the Applications and ApplicationSets of Argo CD in a result by the Kustomizations that run them.
 //!
 //! The writer then owns these as it owns any others, so a rename, a removal and a plan need no further case.
 //! An Application for the writer's own cluster becomes a nested instance, and any other a parent.
@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use kogge_api::{
-    argo::{APPLICATION, APPLICATION_SET, Definition},
+    argo::{APPLICATION, APPLICATION_SET, Definition, runs_set},
     flux::{INSTANCES, Instance, Kustomization},
 };
-use kogge_argo::convert::to_kustomization;
+use kogge_argo::{convert::to_kustomization, set};
 use kogge_flux_core::context::Context;
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, well_known::KUSTOMIZATION_NAME};
@@ -36,22 +36,22 @@ pub(super) fn convert(
     let is_own = |it: &mut RenderedObject| own == Some(ObjectKey::of(&it.value));
     let left_out = objects.extract_if(.., is_own).count() > 0;
     let cluster = Instance::of_metadata(metadata).map(|it| it.cluster);
+    let set = writer.spec.application_set().map_err(|it| it.to_string())?;
+    let stored_on = cluster.or(set.as_ref().map(|it| it.stored_on.as_str())).unwrap_or_default();
     for RenderedObject { value, file, .. } in objects.iter_mut() {
         let key = ObjectKey::of(value);
-        if is_application && APPLICATION_SET.matches(&key) {
-            return Err(format!(
-                "{key} ({file}): ApplicationSets are not supported; write its Applications"
-            ));
-        }
-        if !APPLICATION.matches(&key) {
+        let converted = if APPLICATION.matches(&key) {
+            to_kustomization(value, stored_on)
+        } else if APPLICATION_SET.matches(&key) {
+            set::convert::to_kustomization(value, stored_on)
+        } else {
             continue;
-        }
-        *value = to_kustomization(value, cluster.unwrap_or_default())
-            .map_err(|why| format!("{key} ({file}): {why}"))?;
+        };
+        *value = converted.map_err(|why| format!("{key} ({file}): {why}"))?;
         if cluster.is_none() {
             continue;
         }
-        if is_parent(value) {
+        if is_for_fleet(value) {
             // Only in an instance does this label have a plain name.
             value["metadata"]["labels"][KUSTOMIZATION_NAME] = metadata.name.as_str().into();
         } else {
@@ -61,7 +61,8 @@ pub(super) fn convert(
     Ok(own.filter(|_| left_out))
 }
 
-/// Whether an object in the result of an instance runs an Application with a destination of its own.
-pub fn is_parent(object: &Value) -> bool {
-    Definition::of(object).is_some_and(|it| !it.spec.destination.is_in_cluster())
+/// Whether an object in the result of an instance runs a set, or an Application with a destination of its own.
+pub fn is_for_fleet(object: &Value) -> bool {
+    runs_set(object)
+        || Definition::of(object).is_some_and(|it| !it.spec.destination.is_in_cluster())
 }

@@ -47,7 +47,7 @@ pub fn adapt(
         }
     }
     let is_child = |it: &&mut Value| {
-        kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it)) && !applications::is_parent(it)
+        kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it)) && !applications::is_for_fleet(it)
     };
     let children = objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
     make_instances(hub, KUSTOMIZATION, &writer.metadata, &hub.tenants.identity(writer), children)?;

@@ -248,6 +248,7 @@ async fn record(
         last.revision == revision
             && last.generation == owner.metadata.generation
             && spec::inputs(kustomization).is_empty()
+            && !super::application::set::is_set(kustomization)
             && flux::InstanceStage::of_metadata(&owner.metadata)
                 .is_none_or(|it| it.unstaged.is_empty())
     });

@@ -53,6 +53,9 @@ impl Failure {
 
 impl KustomizationController {
     pub(super) fn files(&self, reader: &Kustomization) -> Result<SourceFiles, Unavailable> {
+        if let Some(none) = application::set::no_files(reader) {
+            return Ok(none);
+        }
         let read = |key| SourceFiles::for_reader(&self.hub.cache, &key, &reader.metadata);
         let mut files = read(source_of(reader))?;
         for key in application::further_sources(reader) {
@@ -208,6 +211,9 @@ impl KustomizationController {
         source: SourceFiles,
         mut options: Options,
     ) -> Result<Rendered, Failure> {
+        if let Some(set) = kustomization.spec.application_set().map_err(|it| failure(&it.into()))? {
+            return self.build_set(kustomization, set, source, options).await;
+        }
         let sources: Vec<&str> = source.all().flat_map(SourceFiles::namespaces).collect();
         if matches!(options.decryption, Decryption::With(_) | Decryption::Masked(_)) {
             let identity =

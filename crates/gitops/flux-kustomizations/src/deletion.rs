@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kogge_api::{
-    argo::Definition,
+    argo::{Definition, runs_either},
     flux::{InventoryEntry, Kustomization, SyncPart},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
@@ -69,8 +69,8 @@ impl KustomizationController {
             return Ok(None);
         }
         let kustomization = &syncing::with_hook_objects(kustomization);
-        let is_uninstalled = Definition::of(object).is_some()
-            && applications::are_uninstalled(&self.hub.cache, &me.namespace);
+        let is_uninstalled =
+            runs_either(object) && applications::are_uninstalled(&self.hub.cache, &me.namespace);
         if deletes_objects(&kustomization.spec)
             && !is_uninstalled
             && !removal::keeps_objects(&self.hub, &Owner::of(object.clone()))

@@ -288,7 +288,8 @@ impl Controller for KustomizationController {
         }
         if !tenancy::is_trust_list(&change.key) {
             let placed = system_objects::affected_keys(&self.hub.cache, KUSTOMIZATION, change);
-            return [self.parents.affected_keys(change), placed].concat();
+            let sets = application::set::affected_keys(&self.hub.cache, change);
+            return [self.parents.affected_keys(change), placed, sets].concat();
         }
         self.hub.cache.keys(|(group, kind)| group == GROUP && kind == "Kustomization")
     }

@@ -60,7 +60,8 @@ impl KustomizationController {
     /// Each Kustomization with each of its sources.
     pub fn sources(&self) -> Vec<(ObjectKey, ObjectKey)> {
         let with_sources = |key: ObjectKey| {
-            let it = self.find(&key.namespace, &key.name)?;
+            let it = self.find(&key.namespace, &key.name);
+            let it = it.filter(|it| application::set::no_files(it).is_none())?;
             let sources = [source_of(&it)].into_iter().chain(application::further_sources(&it));
             Some(sources.map(move |source| (key.clone(), source)))
         };

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub(super) fn unsupported(kustomization: &Kustomization) -> Unsupported {
     let mut found = Unsupported::of_running(&as_reader(kustomization));
     let has = |field| kustomization.spec.rest.contains_key(field);
-    if has("sources") && !has("application") {
+    if has("sources") && !has("application") && !has("applicationSet") {
         found.blocking.push("spec.sources without spec.application".to_owned());
     }
     found

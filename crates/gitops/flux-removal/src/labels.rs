@@ -6,12 +6,14 @@
 //! The same holds for a nested instance that has got another parent.
 
 use kogge_api::{
+    argo::{SetDefinition, runs_set},
     condition::whole_seconds,
     flux::{Applied, ClusterLabels, INSTANCE_STAGE, Instance},
     kind::HELM_CHART,
     policy::VARIABLE_PREFIX,
 };
-use kogge_flux_core::{context::Context, destination::sharing::values_of, stages};
+use kogge_argo::set;
+use kogge_flux_core::{context::Context, destination::sharing::values_of, set_clusters, stages};
 use kogge_model::ObjectKey;
 use kogge_owners::{lineage, owner::Owner};
 use kogge_sync::canonical;
@@ -21,8 +23,12 @@ use super::request::upwards;
 
 const DIGITS: usize = 16;
 
-/// The record for an instance's status at the start of a run. `None` for other objects.
+/// The record for the status of an instance or an ApplicationSet at the start of a run. `None` for other
+/// objects.
 pub fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
+    if let Some(set) = SetDefinition::of(&owner.stored) {
+        return Some(of_set(hub, owner, &set));
+    }
     let name = owner.instance()?.cluster;
     let before = owner.status.cluster_labels.as_ref();
     let clusters = hub.fleet.clusters();
@@ -38,6 +44,18 @@ pub fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
     Some(ClusterLabels { hash, root, changed_at })
 }
 
+/// The entries of a set follow from its selectors, and from the names and labels of all clusters.
+fn of_set(hub: &Context, owner: &Owner, set: &SetDefinition) -> ClusterLabels {
+    let clusters = set::uses_clusters(&set.spec)
+        .then(|| set_clusters::known_to(hub, &owner.key.namespace, &set.stored_on));
+    let inputs = json!([clusters, set::selectors(&set.spec)]);
+    let hash = canonical::hash(&canonical::bytes(&inputs))[..DIGITS].to_owned();
+    let changed_at = owner.status.cluster_labels.as_ref().and_then(|before| {
+        if before.hash == hash { before.changed_at } else { Some(whole_seconds((hub.now)())) }
+    });
+    ClusterLabels { hash, root: String::new(), changed_at }
+}
+
 /// The record after a run. A change of the objects was the effect of the labels, if they had any.
 pub fn after_run(
     hub: &Context,
@@ -48,7 +66,9 @@ pub fn after_run(
     let last = before.status.applied.as_ref();
     let change = applied.filter(|now| last.is_some_and(|last| last.digest != now.digest));
     let is_last = |change: &Applied| !may_change_again(hub, before, &labels, change);
-    if labels.changed_at.is_some() && change.is_some_and(is_last) {
+    // A set reads the labels itself, so its next run has their whole effect.
+    let has_followed = applied.is_some() && runs_set(&before.stored);
+    if labels.changed_at.is_some() && (has_followed || change.is_some_and(is_last)) {
         labels.changed_at = None;
     }
     Some(labels)
@@ -89,6 +109,7 @@ fn can_see_labels(hub: &Context, instance: &Owner) -> bool {
         has_overrides(stored)
             || has_own_source(hub, stored)
             || !values_of(stored).is_empty()
+            || SetDefinition::of(stored).is_some_and(|it| set::uses_clusters(&it.spec))
             || stored["spec"].to_string().contains(VARIABLE_PREFIX)
             // Labels also choose the stage, and so the revision.
             || owner.metadata.annotations.contains_key(INSTANCE_STAGE)

@@ -75,7 +75,7 @@ pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<O
 /// The instances of other clusters that write these parents. Like an owner on the hub, they can bring any
 /// cluster a new one.
 fn writers_of_applications(hub: &Context, on_hub: &[Owner], own: &Place) -> Vec<Owner> {
-    let parents = on_hub.iter().filter(|it| !it.stored["spec"]["application"].is_null());
+    let parents = on_hub.iter().filter(|it| kogge_api::argo::runs_either(&it.stored));
     let keys: BTreeSet<_> =
         parents.filter_map(|it| lineage::kustomization_of(&it.stored)).collect();
     let writers = keys.iter().filter_map(|key| Owner::find(&hub.cache, key));

@@ -62,6 +62,7 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     start.add(VariantController(hub.clone()));
     start.add(CopyController(hub.clone()));
     start.add(applications::ApplicationController(hub.clone()));
+    start.add(applications::SetController(hub.clone()));
     start.add(applications::SourcesController::new(hub.clone()));
     start.add(KustomizationController::new(hub, git));
     webhooks

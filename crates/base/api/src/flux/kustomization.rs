@@ -244,7 +244,8 @@ fn source() -> Schema {
             ("ignore", list("Fields whose changes are not drift.", rule)),
             ("decryption", fields::decryption()),
             ("application", crate::argo::definition_schema()),
-            ("sources", list("Further sources of that Application.", SourceRef::schema())),
+            ("applicationSet", crate::argo::set_schema()),
+            ("sources", list("Further sources of that Application or set.", SourceRef::schema())),
         ],
     )
 }

@@ -131,6 +131,11 @@ impl KustomizationSpec {
         self.field("application")
     }
 
+    /// The ApplicationSet of Argo CD that the Kustomization expands, in place of Flux's build.
+    pub fn application_set(&self) -> Result<Option<crate::argo::SetDefinition>, InvalidField> {
+        self.field("applicationSet")
+    }
+
     /// The sources of an Application after its first, which is in `sourceRef`. They have the order
     /// of [`all_sources`](crate::argo::ApplicationSpec::all_sources), and the Kustomization's namespace.
     pub fn further_sources(&self) -> Result<Vec<super::SourceRef>, InvalidField> {

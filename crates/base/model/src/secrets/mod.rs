@@ -40,9 +40,10 @@ const RELEASES: &str = "helm.toolkit.fluxcd.io";
 
 /// A group, a field of the spec of its kinds, and the content of that field. An empty name stands
 /// for the whole object.
-const FIELDS: [(&str, &str, Content); 11] = [
+const FIELDS: [(&str, &str, Content); 12] = [
     (ARGO, "", Content::Application),
     (KUSTOMIZATIONS, "application", Content::Application),
+    (KUSTOMIZATIONS, "applicationSet", Content::Application),
     (NOTIFICATIONS, "address", Content::Secret),
     (NOTIFICATIONS, "proxy", Content::Secret),
     ("source.toolkit.fluxcd.io", "url", Content::Url),

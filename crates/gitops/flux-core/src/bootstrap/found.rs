@@ -43,8 +43,7 @@ pub fn own_keys(
     if writer.spec.rest.contains_key("application") {
         return Vec::new();
     }
-    let all =
-        || objects.iter().map(|it| &it.value).filter(|it| it["spec"]["application"].is_null());
+    let all = || objects.iter().map(|it| &it.value).filter(|it| !kogge_api::argo::runs_either(it));
     let has_repository = |definition: &Value| {
         let named = named_source(definition, source);
         let in_git = all()

@@ -5,7 +5,7 @@
 //! namespace of its tenant, or it is in a trusted namespace and administers its cluster.
 
 use kogge_api::{
-    argo::Definition,
+    argo,
     flux::{INSTANCE_OF, Instance},
 };
 use kogge_client::Error;
@@ -34,8 +34,8 @@ impl Destination {
         let live = self.hub.cache.value(child);
         live.is_some_and(|live| match Instance::of(&live) {
             Some(_) => object::annotation(&live, INSTANCE_OF).is_some(),
-            // An instance also writes the parents of Applications for other clusters.
-            None => Definition::of(&live).is_none_or(|it| it.stored_on.is_empty()),
+            // An instance also writes the parents of Applications for other clusters, and ApplicationSets.
+            None => argo::stored_on(&live).is_none(),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Sums the health of instances: for the instance that has written them, and for their parent.
 
-use kogge_api::{condition, flux::LiveHealth, reason};
+use kogge_api::{argo::runs_set, condition, flux::LiveHealth, reason};
 use kogge_model::{
     ObjectKey,
     object::{self, text},
@@ -24,8 +24,11 @@ const PASSING: [&str; 3] =
     [reason::SOURCE_NOT_READY, reason::HEALTH_CHECK_FAILED, condition::PRUNE_HELD];
 const UNREPORTED: (LiveHealth, &str) = (LiveHealth::ReportPending, "it has not reported yet");
 
-/// The stored health of an instance.
+/// The stored health of an instance. As in Argo CD, an ApplicationSet does not have that of its Applications.
 fn stored(instance: &Value) -> (LiveHealth, &str) {
+    if runs_set(instance) {
+        return (LiveHealth::Healthy, "");
+    }
     LiveHealth::of(instance).unwrap_or(UNREPORTED)
 }
 

@@ -27,8 +27,11 @@ use crate::{
 impl KustomizationController {
     /// Like `files`, but a chart of an Application needs no artifact.
     pub(crate) fn planned_files(&self, reader: &Kustomization) -> Result<SourceFiles, Unavailable> {
+        if !is_application(reader) {
+            return self.files(reader);
+        }
         let read = |key| match SourceFiles::for_reader(&self.hub.cache, &key, &reader.metadata) {
-            Err(_) if is_application(reader) && HELM_CHART.matches(&key) => {
+            Err(_) if HELM_CHART.matches(&key) => {
                 Ok(SourceFiles::earlier(&key, "", Artifact::default()))
             }
             found => found,

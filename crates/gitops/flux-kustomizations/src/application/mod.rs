@@ -1,6 +1,7 @@
 //! Builds a Kustomization that runs an Application: gathers the inputs of `kogge_argo_render` from the hub.
 
 mod files;
+pub(super) mod set;
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
@@ -118,11 +119,12 @@ pub(super) fn is_application(kustomization: &Kustomization) -> bool {
     kustomization.spec.rest.contains_key("application")
 }
 
-/// The sources of an Application after its first one.
+/// The sources of an Application or a set after its first one.
 pub(super) fn further_sources(kustomization: &Kustomization) -> Vec<ObjectKey> {
     // The build fails if it lacks a source.
     let named = kustomization.spec.further_sources().unwrap_or_default();
-    let keys = named.iter().filter(|_| is_application(kustomization)).map(|reference| {
+    let is_argos = is_application(kustomization) || set::is_set(kustomization);
+    let keys = named.iter().filter(|_| is_argos).map(|reference| {
         let namespace = reference.namespace.as_deref().unwrap_or(&kustomization.metadata.namespace);
         ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name)
     });

@@ -2,8 +2,10 @@
 //!
 //! An Application that a user has written gets a Kustomization. For one from Git it is the other way
 //! round: its writer has applied the Kustomization, and the Application only shows that. So nothing on
-//! a cluster depends on this controller's speed. `sources` writes the sources of both.
+//! a cluster depends on this controller's speed. `sources` writes the sources of both, and `sets` does the same
+//! for ApplicationSets.
 
+mod sets;
 mod sources;
 
 use std::time::Duration;
@@ -29,7 +31,8 @@ use kogge_sync::canonical;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-pub use self::sources::SourcesController;
+pub(crate) use self::sets::kustomization_for_set;
+pub use self::{sets::SetController, sources::SourcesController};
 
 const MANAGER: &str = "kogge-applications";
 
@@ -126,12 +129,9 @@ impl ApplicationController {
         if has_new_applications(&hub.cache) {
             return Ok(Some(SOON));
         }
-        let ObjectKey { namespace, name, .. } = &ObjectKey::of(kustomization);
-        let resource = KUSTOMIZATION.resource();
         if !cascades {
             // A user may have removed the finalizer a moment before the deletion.
-            let patch = json!({"spec": {"deletionPolicy": "Orphan"}});
-            hub.client.merge(&resource, namespace, name, None, &patch).await?;
+            orphan(hub, kustomization).await?;
         }
         remove(hub, kustomization).await.map(|()| None)
     }
@@ -228,6 +228,13 @@ async fn write(hub: &Context, mut wanted: Value) -> Result<Result<Value, String>
         }
         Err(error) => Err(error),
     }
+}
+
+/// Lets the objects of a Kustomization outlive it.
+async fn orphan(hub: &Context, kustomization: &Value) -> Result<(), Error> {
+    let ObjectKey { namespace, name, .. } = &ObjectKey::of(kustomization);
+    let patch = json!({"spec": {"deletionPolicy": "Orphan"}});
+    hub.client.merge(&KUSTOMIZATION.resource(), namespace, name, None, &patch).await.map(drop)
 }
 
 async fn remove(hub: &Context, stored: &Value) -> Result<(), Error> {

@@ -4,13 +4,13 @@ use std::{sync::Mutex, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{
-    argo::{APPLICATION, Definition, PROJECT, SECRET_TYPE},
+    argo::{APPLICATION, Definition, PROJECT, SECRET_TYPE, SetDefinition, Source},
     hub_annotations::DERIVED_FROM,
     kind::{GIT_REPOSITORY, HELM_CHART, KUSTOMIZATION},
 };
 use kogge_argo::{
     credentials::{AUTHORITIES, GITHUB_APP, KNOWN_HOSTS, Settings},
-    project,
+    project, set,
     sources::{self, PREFIX, SourceObject},
 };
 use kogge_client::Error;
@@ -43,12 +43,14 @@ impl SourcesController {
     fn wanted(&self, key: &ObjectKey, readers: &[ObjectKey]) -> Option<(SourceObject, String)> {
         let cache = &self.hub.cache;
         readers.iter().find_map(|reader| {
-            let definition = Definition::of(&cache.unmanaged(reader)?)?;
-            let project = project_of(cache, &key.namespace, &definition).ok()?;
-            let spec = &definition.spec;
-            let allowed = spec.all_sources().iter().filter(|it| project.allows_source(it));
-            let mut all = allowed.flat_map(|it| sources::objects(it, &spec.project));
-            Some((all.find(|it| it.name == key.name)?, project::name_of(spec).to_owned()))
+            let reader = cache.unmanaged(reader)?;
+            let (mut all, project) = sources_of(&reader)?;
+            if let Some(definition) = Definition::of(&reader) {
+                let limits = project_of(cache, &key.namespace, &definition).ok()?;
+                all.retain(|it| limits.allows_source(it));
+            }
+            let mut objects = all.iter().flat_map(|it| sources::objects(it, &project));
+            Some((objects.find(|it| it.name == key.name)?, project::named(&project).to_owned()))
         })
     }
 
@@ -125,13 +127,22 @@ impl SourcesController {
     }
 }
 
+/// The sources of an Application or of a set's generators, with their project.
+fn sources_of(kustomization: &Value) -> Option<(Vec<Source>, String)> {
+    if let Some(SetDefinition { spec, .. }) = SetDefinition::of(kustomization) {
+        return Some((set::sources(&spec), set::convert::project(&spec).to_owned()));
+    }
+    let Definition { spec, .. } = Definition::of(kustomization)?;
+    Some((spec.all_sources().to_vec(), spec.project))
+}
+
 /// The sources of a Kustomization, if it names those that follow from its Application.
 pub(super) fn keys_of(kustomization: &Value) -> Vec<ObjectKey> {
     let is_derived = object::text(kustomization, "/spec/sourceRef/name").starts_with(PREFIX);
-    let Some(Definition { spec, .. }) = Definition::of(kustomization).filter(|_| is_derived) else {
+    let Some((all, project)) = sources_of(kustomization).filter(|_| is_derived) else {
         return Vec::new();
     };
-    let all = spec.all_sources().iter().flat_map(|it| sources::objects(it, &spec.project));
+    let all = all.iter().flat_map(|it| sources::objects(it, &project));
     all.map(|it| it.kind.key(object::namespace(kustomization), &it.name)).collect()
 }
 

@@ -1,13 +1,14 @@
-//! Finds the parents that a version of the hub gets from Applications of Argo CD.
+//! Finds the parents that a version of the hub gets from Applications and ApplicationSets of Argo CD.
 //!
 //! The copy of a plan runs no instance and no controller of Applications, so it lacks the parents that
 //! these would write, and still has those that they would delete.
 
 use kogge_api::{
-    argo::{APPLICATION, Definition},
-    flux::{Instance, KustomizationSpec},
+    argo::{APPLICATION, APPLICATION_SET, Definition, runs_either, runs_set},
+    flux::{Instance, Kustomization, KustomizationSpec},
     kind::KUSTOMIZATION,
 };
+use kogge_argo::set::{convert::kustomization_name, is_created_only};
 use kogge_flux_core::context::Versions;
 use kogge_flux_kustomizations::deletes_objects;
 use kogge_model::{ObjectKey, object};
@@ -19,7 +20,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::side::{Expanded, Replaced, Side};
-use crate::applications::{is_derived_from, kustomization_for};
+use crate::applications::{is_derived_from, kustomization_for, kustomization_for_set};
 
 impl Side {
     /// Fills [`Side::replaced`]. A rollout's revisions have their own parents.
@@ -37,6 +38,7 @@ impl Side {
             }
             let mut next = self.of_instances(&results);
             next.extend(of_users.clone());
+            self.add_generated(&mut next).await;
             if next == self.replaced {
                 return;
             }
@@ -46,27 +48,68 @@ impl Side {
 
     fn of_users(&self) -> Replaced {
         let cache = &self.hub.cache;
+        let kinds = [APPLICATION, APPLICATION_SET];
         let stored = cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
-        let derived = stored.iter().filter(|it| is_derived_from(it, APPLICATION));
+        let derived =
+            stored.iter().filter(|it| kinds.iter().any(|kind| is_derived_from(it, *kind)));
         let mut all: Replaced = derived.map(|it| (ObjectKey::of(it), None)).collect();
-        for application in cache.values(APPLICATION.group, APPLICATION.name) {
-            let key =
-                KUSTOMIZATION.key(object::namespace(&application), object::name(&application));
+        for own in kinds.iter().flat_map(|it| cache.values(it.group, it.name)) {
+            let (name, converted) = if own["kind"] == APPLICATION.name {
+                (object::name(&own).to_owned(), kustomization_for(&own))
+            } else {
+                (kustomization_name(object::name(&own)), kustomization_for_set(&own))
+            };
+            let key = KUSTOMIZATION.key(object::namespace(&own), &name);
             let is_free = all.contains_key(&key) || cache.get(&key).is_none();
-            if is_free
-                && !object::is_deleting(&application)
-                && !is_derived_from(&application, KUSTOMIZATION)
-            {
-                let parent = kustomization_for(&application).ok().or_else(|| cache.value(&key));
+            if is_free && !object::is_deleting(&own) && !is_derived_from(&own, KUSTOMIZATION) {
+                let parent = converted.ok().or_else(|| cache.value(&key));
                 all.insert(key, parent);
             }
         }
         all
     }
 
+    /// Adds the parents that ApplicationSets write and delete. A set that fails keeps its parents.
+    async fn add_generated(&mut self, replaced: &mut Replaced) {
+        let hub = self.hub.clone();
+        let stored = hub.cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
+        let live = |it: &Value| {
+            (ObjectKey::of(it), Some(it.clone()).filter(|it| !object::is_deleting(it)))
+        };
+        let mut sets: Replaced = stored.iter().filter(|it| runs_set(it)).map(live).collect();
+        for (key, planned) in &*replaced {
+            if sets.contains_key(key) || planned.as_ref().is_some_and(runs_set) {
+                sets.insert(key.clone(), planned.clone());
+            }
+        }
+        self.failed_sets.clear();
+        let mut generated = Vec::new();
+        for (key, set) in sets {
+            let set = set.map(|it| Kustomization::deserialize(it).unwrap_or_default());
+            if let Some(set) = &set {
+                match self.kustomizations.preview(set, &|_| None).await {
+                    Ok(objects) => generated.extend(objects),
+                    Err(obstacle) => {
+                        self.failed_sets.push((key, obstacle));
+                        continue;
+                    }
+                }
+            }
+            let own = stored.iter().filter(|it| kustomization_of(it).as_ref() == Some(&key));
+            for parent in own.filter(|_| set.as_ref().is_none_or(|it| it.spec.prune)) {
+                replaced.entry(ObjectKey::of(parent)).or_default();
+            }
+        }
+        for parent in generated.into_iter().filter(|it| Definition::of(it).is_some()) {
+            let key = ObjectKey::of(&parent);
+            let kept = hub.cache.value(&key).filter(|_| is_created_only(&parent));
+            replaced.insert(key, kept.or(Some(parent)));
+        }
+    }
+
     fn of_instances(&self, results: &[Expanded]) -> Replaced {
         let cache = &self.hub.cache;
-        let is_parent = |it: &Value| Definition::of(it).is_some() && Instance::of(it).is_none();
+        let is_parent = |it: &Value| runs_either(it) && Instance::of(it).is_none();
         let read = |it: &Value| KustomizationSpec::deserialize(&it["spec"]).unwrap_or_default();
         let is_dropped = |parent: &Value| {
             let writer = kustomization_of(parent).and_then(|it| cache.value(&it));

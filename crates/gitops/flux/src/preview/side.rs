@@ -42,6 +42,8 @@ pub(super) struct Side {
     /// Decides which version of a placed ConfigMap or Secret an instance reads.
     pub inputs: Versions,
     pub replaced: Replaced,
+    /// The Kustomizations of the ApplicationSets that cannot be expanded.
+    pub failed_sets: Vec<(ObjectKey, Obstacle)>,
 }
 
 /// A Secret with values or variables, or an object that only a cluster may have.
@@ -92,14 +94,26 @@ impl Side {
         let charts = Charts::new(hub.clone(), git.clone(), scratch.to_owned());
         let kustomizations = KustomizationController::new(hub.clone(), git.clone());
         let stored_charts = Charts::new(hub.clone(), git.clone(), git.charts.clone());
-        let replaced = Replaced::new();
-        Self { hub, git, charts, stored_charts, kustomizations, inputs: Versions::Newest, replaced }
+        Self {
+            hub,
+            git,
+            charts,
+            stored_charts,
+            kustomizations,
+            inputs: Versions::Newest,
+            replaced: Replaced::new(),
+            failed_sets: Vec::new(),
+        }
     }
 
     /// Also returns the parents whose instances wait.
     pub fn roots(&self, versions: Versions) -> (Roots, Vec<(Origin, Obstacle)>) {
         let mut roots = Roots::new();
-        let mut waiting = Vec::new();
+        let of_set = |(key, obstacle): &(ObjectKey, Obstacle)| {
+            let origin = Origin { owner: key.clone(), root: key.clone(), cluster: String::new() };
+            (origin, obstacle.clone())
+        };
+        let mut waiting: Vec<_> = self.failed_sets.iter().map(of_set).collect();
         for (kind, parent) in
             [KUSTOMIZATION, HELM_RELEASE].into_iter().flat_map(|it| self.parents(it, versions))
         {

@@ -14,7 +14,10 @@ mod viewed;
 use std::io::Write;
 
 use anyhow::{bail, ensure};
-use kogge_api::{Kind, kind::CLUSTER};
+use kogge_api::{
+    Kind,
+    kind::{CLUSTER, KUSTOMIZATION},
+};
 use kogge_client::{Client, Fault};
 use kogge_model::{Resource, command, object, well_known::CLUSTER_LABEL};
 use kogge_owners::owner::is_owner;
@@ -90,10 +93,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let target = own.as_ref().unwrap_or(&args.target);
     let client = target.any_client().await?;
     let namespace = &target.namespace(args.namespace.as_deref());
-    let resource = match resource_named(&client, kind).await? {
-        Some(named) => Some(kinds::running(&client, named, namespace, name).await),
+    let named = resource_named(&client, kind).await?;
+    let runner = match &named {
+        Some(named) => kinds::running(&client, named, namespace, name).await,
         None => None,
     };
+    let resource = if runner.is_some() { Some(KUSTOMIZATION.resource()) } else { named };
+    let name = runner.as_deref().unwrap_or(name);
     let wanted = Wanted { kind, name, namespace };
     let foreign_kind = foreign::kind_of(resource.as_ref(), kind);
     let clusters = kinds::served(&client, CLUSTER).await;

@@ -1,4 +1,4 @@
-//! Seeded histories of an app of apps, whose PVC changes its Application again and again.
+//! Seeded histories of an app of apps or an ApplicationSet, whose PVC changes its Application again and again.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +23,10 @@ struct World {
     holder: usize,
     version: usize,
     frozen: [bool; 2],
+    /// An ApplicationSet generates the Applications, so each directory has the name of its own.
+    has_set: bool,
+    /// The paths of the last commit.
+    written: Vec<String>,
 }
 
 impl World {
@@ -32,16 +36,27 @@ impl World {
         let mut files = Vec::new();
         let mut applications = config_map("default", "of-root", 1);
         for (directory, name) in &self.names {
-            let path = format!("d{directory}");
+            let object = format!("d{directory}");
+            let path = if self.has_set { format!("set/{name}") } else { object.clone() };
             let data =
                 if *directory == self.holder { claim("default", "data") } else { String::new() };
             files.push((
                 format!("{path}/all.yaml"),
-                config_map("default", &path, self.version) + &data,
+                config_map("default", &object, self.version) + &data,
             ));
-            applications += &self.argo.application(name, &path, destination);
+            if !self.has_set {
+                applications += &self.argo.application(name, &path, destination);
+            }
+        }
+        if self.has_set {
+            let set = self.argo.set_of_directories("").replace("apps/*", "set/*");
+            applications += &set.replace("member2", destination);
         }
         files.push(("apps/all.yaml".to_owned(), applications));
+        let paths: Vec<String> = files.iter().map(|(path, _)| path.clone()).collect();
+        let earlier = std::mem::replace(&mut self.written, paths).into_iter();
+        let removed = earlier.filter(|it| self.has_set && !self.written.contains(it));
+        files.extend(removed.map(|path| (path, String::new())));
         self.argo.repository.commit(&files);
     }
 
@@ -77,12 +92,21 @@ impl World {
     }
 }
 
-fn play(seed: u64) {
+fn play(seed: u64, has_set: bool) {
     let mut dice = Dice(seed);
     let argo = Argo::with(&[("early/all.yaml", config_map("default", "early", 1))]);
     let home = CLUSTERS[dice.below(2)];
     let names = [(0, "first".to_owned())].into();
-    let mut world = World { argo, home, names, holder: 0, version: 0, frozen: [false; 2] };
+    let mut world = World {
+        argo,
+        home,
+        names,
+        holder: 0,
+        version: 0,
+        frozen: [false; 2],
+        has_set,
+        written: Vec::new(),
+    };
     world.commit();
     let revision = dice.pick(&["main", "HEAD"]);
     let root = world.argo.application("root", "apps", "in-cluster").replace("main", revision);
@@ -115,5 +139,10 @@ fn play(seed: u64) {
 
 #[test]
 fn data_stays_and_all_follows_git() {
-    (0..6).for_each(play);
+    (0..6).for_each(|seed| play(seed, false));
+}
+
+#[test]
+fn data_stays_and_all_follows_the_directories_of_a_set() {
+    (0..6).for_each(|seed| play(seed, true));
 }

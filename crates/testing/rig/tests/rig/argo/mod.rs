@@ -7,6 +7,7 @@ mod fleet;
 mod histories;
 mod projects;
 mod render;
+mod sets;
 mod sync;
 
 use kogge_rig::{Repository, Rig, instances::namespace};
@@ -35,7 +36,7 @@ impl Argo {
         hub.apply(namespace("argocd"));
         hub.annotate("cluster member1", "kogge.dev/known-as=in-cluster");
         hub.shows(
-            "get crd appprojects.argoproj.io -o jsonpath={.status.conditions[*].type}",
+            "get crd applicationsets.argoproj.io -o jsonpath={.status.conditions[*].type}",
             "Established",
         );
         Self { rig, hub, repository: Repository::with(files) }

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_argo::set::values::flatten;
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use super::{
     charts::Search,
-    fields::{Fields, flatten, is_set, put},
+    fields::{Fields, is_set, put},
     findings::{self, Check},
     helm,
     input::{IN_CLUSTER_NAME, Input},

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value};
+use kogge_argo::set::values::flatten;
+use serde_json::Value;
 
 pub struct Fields {
     /// The path of `rest` in its object, such as `spec.sources[1]`.
@@ -102,43 +103,10 @@ pub fn scalar(value: &Value) -> String {
     }
 }
 
-/// Returns the leaves of a value by their path with dots. A list is a leaf unless `enters_lists`.
-pub fn flatten(value: &Value, enters_lists: bool) -> Map<String, Value> {
-    let children: Vec<(String, &Value)> = match value {
-        Value::Object(fields) => fields.iter().map(|(name, it)| (name.clone(), it)).collect(),
-        Value::Array(items) if enters_lists => {
-            items.iter().enumerate().map(|(at, it)| (at.to_string(), it)).collect()
-        }
-        leaf => return Map::from_iter([(String::new(), leaf.clone())]),
-    };
-    let mut leaves = Map::new();
-    for (name, child) in children {
-        for (rest, leaf) in flatten(child, enters_lists) {
-            leaves.insert(
-                if rest.is_empty() { name.clone() } else { format!("{name}.{rest}") },
-                leaf,
-            );
-        }
-    }
-    leaves
-}
-
 /// Sets a field unless its value is empty or false.
 pub fn put(target: &mut Value, field: &str, value: impl Into<Value>) {
     let value = value.into();
     if is_set(&value) {
         *field.split('.').fold(target, |at, name| &mut at[name]) = value;
-    }
-}
-
-/// Merges maps recursively. All other values of `top` replace those of `base`.
-pub fn merge(base: &mut Value, top: Value) {
-    match (base, top) {
-        (Value::Object(base), Value::Object(top)) => {
-            for (name, value) in top {
-                merge(base.entry(name).or_insert(Value::Null), value);
-            }
-        }
-        (base, top) => *base = top,
     }
 }

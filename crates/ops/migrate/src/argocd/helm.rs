@@ -1,12 +1,13 @@
 //! Converts a source with a chart to a HelmRelease.
 
+use kogge_argo::set::values::merge;
 use kogge_model::yaml::{self, Reading};
 use serde_json::{Value, json};
 
 use super::{
     app::{Context, Part},
     charts,
-    fields::{Fields, is_set, merge, put, scalar},
+    fields::{Fields, is_set, put, scalar},
     findings::STARTS_ARGO_CD,
     input::normalized,
     source::{Origin, joined},

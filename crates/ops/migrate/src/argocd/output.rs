@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_argo::set::values::merge;
 use kogge_api::{
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
     placing::{owner_selector, policy},
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{
     app::{App, Clusters, Override, Part, is_clusters_own, sanitized},
-    fields::{is_set, merge, put},
+    fields::{is_set, put},
     input::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, Input, SECRET_TYPE},
     source::Source,
 };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kogge_argo::set::values::merge;
 use kogge_model::{
     Selector,
     object::{at, items},
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::condition::Condition;
 use crate::argocd::{
-    fields::{is_set, merge, put, scalar},
+    fields::{is_set, put, scalar},
     input::Input,
     output::fleet_selector,
     set::uses_cluster,

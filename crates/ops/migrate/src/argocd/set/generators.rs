@@ -1,15 +1,20 @@
 //! The generators of an ApplicationSet: list, clusters, matrix and merge.
 
+use kogge_argo::set::{
+    GENERATORS,
+    template::Style,
+    values::{flat, merge},
+};
 use kogge_model::{
     Selector, labels_of,
     yaml::{self, Reading},
 };
 use serde_json::{Value, json};
 
-use super::{git, template::Style};
+use super::git;
 use crate::argocd::{
     app::sanitized,
-    fields::{Fields, flatten, is_set, merge, scalar},
+    fields::{Fields, is_set, scalar},
     input::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, Input, data},
 };
 
@@ -34,9 +39,8 @@ pub struct Generators<'a> {
 impl Generators<'_> {
     pub fn params(&self, generator: &mut Fields) -> Result<Vec<Params>, String> {
         let filter = selector(generator, "selector")?;
-        let kinds = ["list", "clusters", "git", "matrix", "merge"];
-        let Some(kind) = kinds.into_iter().find(|it| generator.get(it).is_object()) else {
-            let known = format!("kogge converts only the generators {}", kinds.join(", "));
+        let Some(kind) = GENERATORS.into_iter().find(|it| generator.get(it).is_object()) else {
+            let known = format!("kogge converts only the generators {}", GENERATORS.join(", "));
             return Err(generator.about("", &known));
         };
         let own = generator.take(kind);
@@ -51,10 +55,8 @@ impl Generators<'_> {
         Ok(all)
     }
 
-    /// Plain templates have no nested parameters. Their names contain the dots.
     fn of(&self, values: &Value) -> Params {
-        let values = if self.style == Style::Plain { flat(values) } else { values.clone() };
-        Params { values, selector: None }
+        Params { values: self.style.params(values.clone()), selector: None }
     }
 
     /// Adds the generator's `values`, which are templates themselves.
@@ -72,7 +74,7 @@ impl Generators<'_> {
 
     fn clusters(&self, generator: &mut Fields) -> Result<Vec<Params>, String> {
         if generator.flag("flatList") {
-            return Err(generator.about("flatList", "kogge does not evaluate loops"));
+            return Err(generator.about("flatList", "the import does not convert it"));
         }
         if self.keeps_selector {
             let wanted = generator.take("selector");
@@ -124,8 +126,7 @@ impl Generators<'_> {
         let pointers = ["/clusters/values", "/git/values"];
         let values = pointers.map(|it| generator.pointer_mut(it).map(Value::take));
         let mut generator = self.style.render_all(&generator, params)?;
-        let strict =
-            if self.style == Style::Plain { self.style } else { Style::Go { is_strict: true } };
+        let strict = self.style.strict();
         for (pointer, values) in pointers.into_iter().zip(values) {
             if let (Some(target), Some(Value::Object(values))) =
                 (generator.pointer_mut(pointer), values)
@@ -175,8 +176,4 @@ fn cluster(server: &str, name: &str, secret: &Value) -> Value {
 fn selector(generator: &mut Fields, field: &str) -> Result<Selector, String> {
     let selector = Selector::from_value(&generator.take(field));
     selector.map_err(|error| generator.about(field, &error.to_string()))
-}
-
-fn flat(values: &Value) -> Value {
-    flatten(values, true).into_iter().map(|(name, it)| (name, scalar(&it))).collect()
 }

@@ -1,16 +1,16 @@
 //! Expands an ApplicationSet to its Applications.
 //!
-//! `generators` and `git` compute parameters, and `template` inserts them. `stages` converts a
+//! `generators` and `git` compute parameters, and `kogge_argo` inserts them. `stages` converts a
 //! RollingSync. If only the destination depends on the clusters generator, that generator stays a
 //! label selector, so a cluster that joins later gets the objects too.
 
 mod generators;
 mod git;
 mod stages;
-mod template;
 
 use std::collections::BTreeSet;
 
+use kogge_argo::set::{GENERATORS, template::Style, values::flatten, with_own_template};
 use kogge_join::inventory::is_copied;
 use kogge_model::{
     Selector,
@@ -19,13 +19,10 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 pub use self::stages::{Rollout, Strategy};
-use self::{
-    generators::{ANY_CLUSTER, Generators, Params},
-    template::Style,
-};
+use self::generators::{ANY_CLUSTER, Generators, Params};
 use super::{
     app::{Application, annotation_notes, sanitized},
-    fields::{Fields, flatten, is_set, merge, scalar},
+    fields::{Fields, is_set, scalar},
     input::Input,
     output::fleet_selector,
 };
@@ -46,8 +43,9 @@ pub fn expand(set: &Value, input: &Input) -> Result<Expanded, String> {
 /// With `only`, expands a set as if this Secret were Argo CD's only cluster.
 pub fn expand_for(set: &Value, only: Option<&Value>, input: &Input) -> Result<Expanded, String> {
     let mut spec = Fields::new("spec", set["spec"].clone());
-    let is_strict = spec.list("goTemplateOptions").contains(&json!("missingkey=error"));
-    let style = if spec.flag("goTemplate") { Style::Go { is_strict } } else { Style::Plain };
+    let options: Vec<String> = spec.list("goTemplateOptions").iter().map(scalar).collect();
+    let style = Style::of(spec.flag("goTemplate"), &options);
+    let style = style.map_err(|why| spec.about("goTemplateOptions", &why))?;
     let mut template = spec.take("template");
     if !template["spec"].is_object() || !template["metadata"].is_object() {
         return Err(spec.about("template", "it needs metadata and a spec"));
@@ -65,7 +63,10 @@ pub fn expand_for(set: &Value, only: Option<&Value>, input: &Input) -> Result<Ex
     let keeps_selector = only.is_none() && keeps_selector(set);
     let generators = Generators { input, style, keeps_selector, only };
     let generated = spec.each("generators", |generator| {
-        let template = with_own_template(generator, &template);
+        let template = with_own_template(generator.rest(), &template);
+        for kind in GENERATORS {
+            generator.take(&format!("{kind}.template"));
+        }
         let render = |params| application(set, &template, &params, style, strategy.is_some());
         generators.params(generator)?.into_iter().map(render).collect::<Result<Vec<_>, _>>()
     });
@@ -73,21 +74,6 @@ pub fn expand_for(set: &Value, only: Option<&Value>, input: &Input) -> Result<Ex
     let mut notes = spec.finish();
     notes.extend(annotation_notes(set));
     Ok(Expanded { applications: applications.into_iter().flatten().collect(), strategy, notes })
-}
-
-/// The fields that a generator's own template sets win.
-fn with_own_template(generator: &mut Fields, shared: &Value) -> Value {
-    let mut template = shared.clone();
-    for kind in ["list", "clusters", "git", "matrix", "merge"] {
-        merge(&mut template, without_empty(generator.take(&format!("{kind}.template"))));
-    }
-    template
-}
-
-fn without_empty(value: Value) -> Value {
-    let Value::Object(fields) = value else { return json!({}) };
-    let fields = fields.into_iter().filter(|(_, field)| is_set(field));
-    fields.map(|(name, it)| (name, if it.is_object() { without_empty(it) } else { it })).collect()
 }
 
 fn application(
@@ -111,6 +97,14 @@ fn application(
     }
     let mut object = style.render_all(&template, &params.values).map_err(failed)?;
     if params.selector.is_some() {
+        // A template such as `toJson .` reads the cluster without naming one of its parameters.
+        let mut spec = Fields::new("", object["spec"].clone());
+        spec.take("destination.server");
+        spec.take("destination.name");
+        spec.take("info");
+        if spec.rest().to_string().contains(ANY_CLUSTER) {
+            return Err(failed("it reads all parameters; name those that it needs".to_owned()));
+        }
         let name = object::name(&object).replace(ANY_CLUSTER, "").replace("--", "-");
         let name = Some(sanitized(&name)).filter(|it| !it.is_empty());
         object["metadata"]["name"] = name.as_deref().unwrap_or(object::name(set)).into();
@@ -171,6 +165,16 @@ fn is_equal_on_all_clusters(set: &Value) -> bool {
 
 /// Whether a part of a template uses a parameter of the clusters generator.
 pub fn uses_cluster(value: &Value) -> bool {
-    let is_used = |text: &str| template::roots(text).any(|it| CLUSTER_PARAMS.contains(&it));
+    let is_used = |text: &str| roots(text).any(|it| CLUSTER_PARAMS.contains(&it));
     flatten(value, true).values().filter_map(Value::as_str).any(is_used)
+}
+
+/// Returns the first segment of each word in the actions of a text. These include all parameters
+/// that the text names.
+fn roots(text: &str) -> impl Iterator<Item = &str> {
+    let actions =
+        text.split("{{").skip(1).filter_map(|it| it.split_once("}}")).map(|(action, _)| action);
+    let is_separator = |it: char| it.is_whitespace() || "()|\"`".contains(it);
+    let words = actions.flat_map(move |it| it.split(is_separator));
+    words.filter_map(|it| it.trim_start_matches(['-', '.', '$']).split('.').next())
 }

@@ -162,8 +162,24 @@ impl AppliedSet {
         ignored.extend(live.into_iter().flat_map(|it| pointer::owned_by(it, &applied.managers)));
         let terms = Terms { ownership, ignored: &ignored, is_repair: true };
         let mut payload = applied.manifest.clone();
+        live.inspect(|it| self.keep_own_ignored(&mut payload, it, &applied.ignored));
         write::prepare_for_one_request(&mut payload, live, &terms);
         payload
+    }
+
+    /// The hub's apply repeats the live value of an ignored field, and may then be its only owner. That value
+    /// is no drift, although the manifest has another one.
+    fn keep_own_ignored(&self, payload: &mut Value, live: &Value, ignored: &[String]) {
+        let own = entries(live).find(|it| it.manager == self.manager && it.operation == "Apply");
+        let Some(own) = own.filter(|_| !ignored.is_empty()) else { return };
+        let content = strip(live.clone());
+        for path in ignored {
+            let tokens = pointer::tokens(path);
+            let is_own = pointer::field_keys(own.fields, live, &tokens).is_some();
+            if let Some(value) = content.pointer(path).filter(|_| is_own) {
+                pointer::set(payload, &tokens, value.clone(), &content);
+            }
+        }
     }
 
     /// Describes the drift that an apply would revert, from the result of its dry run. `None` if
@@ -228,6 +244,18 @@ mod tests {
             |by| set.payload(&set.objects[0], &scaled_by(by, "scale")).unwrap()["spec"].take();
         assert_eq!(replicas("kube-controller-manager"), json!({}), "the field has its owner");
         assert_eq!(replicas("kubectl"), json!({"replicas": 2}));
+    }
+
+    #[test]
+    fn ignored_field_stays_also_if_the_hub_owns_it() {
+        let mut set = set();
+        let mut live = scaled_by("helm", "");
+        live["metadata"]["managedFields"][0]["operation"] = "Apply".into();
+        let replicas =
+            |set: &AppliedSet| set.payload(&set.objects[0], &live).unwrap()["spec"].take();
+        assert_eq!(replicas(&set), json!({"replicas": 2}));
+        set.objects[0].ignored.push("/spec/replicas".into());
+        assert_eq!(replicas(&set), json!({"replicas": 5}));
     }
 
     #[test]

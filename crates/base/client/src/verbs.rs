@@ -147,6 +147,12 @@ impl Client {
         self.send("update", &path, request(Method::PUT, &path, JSON, Some(object))).await
     }
 
+    /// Returns an object as its [update](Self::update) would store it, and writes nothing.
+    pub async fn try_update(&self, resource: &Resource, object: &Value) -> Result<Value, Error> {
+        let path = object_path(resource, object) + "?dryRun=All";
+        self.send("update", &path, request(Method::PUT, &path, JSON, Some(object))).await
+    }
+
     /// Server-side apply.
     pub async fn apply(
         &self,

@@ -7,7 +7,10 @@ use kogge_api::{
     work::{BindingSpec, ResourceBinding, policy_name},
 };
 use kogge_engine::{bindings, cache::Cache};
-use kogge_model::{ObjectKey, object, well_known::WRITTEN_AS};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{ADOPTED_FROM, WRITTEN_AS},
+};
 use kogge_owners::kinds;
 use kogge_placement::LastPolicy;
 use serde_json::Value;
@@ -19,6 +22,17 @@ pub fn is_template(cache: &Cache, key: &ObjectKey) -> bool {
         && (!is_optional || kinds::is_left_to_clusters(cache, key))
         && !kinds::runs_argo(cache, key)
         && !is_credential(cache, key)
+        && !is_adopted_setting(cache, key)
+}
+
+/// Whether `kogge adopt argocd` has written a ConfigMap for the hub itself. On a cluster, it would replace
+/// the settings of the Argo CD that is the way back.
+fn is_adopted_setting(cache: &Cache, key: &ObjectKey) -> bool {
+    if !key.group.is_empty() || key.kind != "ConfigMap" {
+        return false;
+    }
+    let stored = cache.get(key).filter(|it| it.mentions(ADOPTED_FROM));
+    stored.is_some_and(|it| object::label(&it.value(), ADOPTED_FROM) == Some("argocd"))
 }
 
 /// Whether a Secret has the hub's credentials for a repository of Applications. One that a policy has

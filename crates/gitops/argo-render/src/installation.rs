@@ -35,7 +35,8 @@ pub fn why_held() -> String {
     )
 }
 
-fn starts_controller(object: &Value) -> bool {
+/// Whether an object runs a controller of Argo CD.
+pub fn starts_controller(object: &Value) -> bool {
     // The operator installs Argo CD for this kind.
     if object["kind"] == "ArgoCD" && object::group(object) == argo::GROUP {
         return true;

@@ -18,7 +18,8 @@ use crate::{sources, sync};
 /// With this finalizer, or one that starts with it, the deletion of an Application deletes its objects.
 pub const FINALIZER: &str = "resources-finalizer.argocd.argoproj.io";
 
-const SKIP_RECONCILE: &str = "argocd.argoproj.io/skip-reconcile";
+/// With `true`, Argo CD and the hub leave an Application alone.
+pub const SKIP_RECONCILE: &str = "argocd.argoproj.io/skip-reconcile";
 
 /// The starts of the annotations that tell a writer or the hub how to treat the Kustomization.
 const ACTIVE: [&str; 3] =

@@ -4,6 +4,7 @@
 //! `support` and `project` may stop it, `sync` orders its objects, and `status` reports the result. `set` expands
 //! an ApplicationSet.
 
+pub mod adoption;
 pub mod convert;
 pub mod credentials;
 pub mod ignore;

@@ -84,6 +84,11 @@ impl Limits {
         Ok(Some(Self { project, target }))
     }
 
+    /// Checks one object by the project alone. The key has a namespace only if its kind has one.
+    pub fn check_key(&self, key: &ObjectKey) -> Result<(), Refusal> {
+        self.project.check_object(key, &self.target)
+    }
+
     /// Checks the objects of a run. An unknown kind has the scope of its CRD among them.
     pub async fn check(&self, to: &Destination, objects: &[&Value]) -> Result<(), Refusal> {
         for value in objects {

@@ -71,6 +71,8 @@ pub struct Previewed {
     pub removed: Vec<String>,
     /// The message about instances that wait for an approval or a policy.
     pub held: Option<String>,
+    /// The explanation of the clusters.
+    pub message: String,
 }
 
 impl Parents {
@@ -307,6 +309,7 @@ impl Parents {
             given_up: dropped.keys().cloned().collect(),
             removed: plan.removed,
             held: plan.refusal.or(plan.held.map(Into::into)),
+            message: plan.later.unwrap_or(plan.message),
         }
     }
 

@@ -39,6 +39,7 @@ mod root;
 mod sandbox;
 mod spec;
 mod syncing;
+mod trial;
 mod triggers;
 mod turns;
 mod unknown_fields;
@@ -89,8 +90,11 @@ use self::{
     triggers::Triggers,
 };
 
-pub use self::sandbox::Obstacle;
 pub use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
+pub use self::{
+    sandbox::Obstacle,
+    trial::{FirstWrite, Tried},
+};
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
 

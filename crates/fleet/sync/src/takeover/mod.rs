@@ -4,6 +4,7 @@
 //! owns a variable, that variable would stay after it has left Git. Controllers keep their fields.
 
 mod earlier;
+mod forecast;
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,10 @@ use crate::{
     pod::runs_once,
 };
 
-pub use self::earlier::{Earlier, earlier_deployers, mentions_deployer};
+pub use self::{
+    earlier::{Earlier, earlier_deployers, mentions_deployer},
+    forecast::without_dropped,
+};
 
 /// The field managers of Helm, Flux and Argo CD, and those of kogge's own Kustomizations.
 const DEPLOYERS: [&str; 6] = [
@@ -275,18 +279,25 @@ impl Takeover {
 }
 
 fn find<'a>(path: &[&str], object: &'a Value) -> Option<&'a Value> {
-    path.iter().try_fold(object, |at, key| match key.split_once(':')? {
-        ("f", name) => at.get(name),
-        ("i", index) => at.get(index.parse::<usize>().ok()?),
+    path.iter().try_fold(object, |at, key| match key.strip_prefix("f:") {
+        Some(name) => at.get(name),
+        None => at.get(position(key, at)?),
+    })
+}
+
+/// The place of the item that a key of a field set selects in a list.
+fn position(key: &str, list: &Value) -> Option<usize> {
+    match key.split_once(':')? {
+        ("i", index) => index.parse().ok(),
         (kind, selector) => {
             let wanted: Value = serde_json::from_str(selector).ok()?;
             let has_keys = |item: &Value| {
                 wanted.as_object().into_iter().flatten().all(|(name, value)| item[name] == *value)
             };
-            let mut items = at.as_array()?.iter();
-            items.find(|item| if kind == "k" { has_keys(item) } else { **item == wanted })
+            let mut items = list.as_array()?.iter();
+            items.position(|item| if kind == "k" { has_keys(item) } else { *item == wanted })
         }
-    })
+    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //! and finds its ignored fields in the live objects.
 
 use kogge_api::flux::Kustomization;
-use kogge_argo::{ignore::Differences, sync::Policy};
+use kogge_argo::{adoption, ignore::Differences, sync::Policy};
 use kogge_client::Apply;
 use kogge_flux_core::rules::ownership::named;
 use kogge_git::RenderedObject;
@@ -23,7 +23,7 @@ const NAMESPACE_MANAGER: &str = "kogge-create-namespace";
 /// The settings of an Application for its writes.
 pub(crate) struct Rules {
     pub policy: Policy,
-    ignore: Differences,
+    pub ignore: Differences,
 }
 
 /// The share of its objects that an apply gets.
@@ -48,18 +48,23 @@ impl Rules {
         let policy = Policy::of(&application.spec)?;
         Ok(Some(Self { policy, ignore: Differences::of(&application.spec)? }))
     }
+
+    /// As in Argo CD, a sync overwrites ignored fields unless an option forbids that.
+    pub fn overwrites_ignored(&self) -> bool {
+        !self.policy.options.is_on("RespectIgnoreDifferences")
+    }
 }
 
 impl Applier<'_> {
-    /// Finds the ignored fields of loaded objects. As in Argo CD, a sync overwrites them unless an option
-    /// forbids that.
+    /// Finds the ignored fields of loaded objects.
     pub(super) async fn find_ignored(&self, items: &mut [Item]) {
-        let Some(Rules { policy, ignore }) = self.application.as_deref() else { return };
-        let overwrites = matches!(self.scope, Scope::Wave | Scope::Hook)
-            && !policy.options.is_on("RespectIgnoreDifferences");
+        let Some(rules @ Rules { policy, ignore }) = self.application.as_deref() else { return };
+        let overwrites =
+            matches!(self.scope, Scope::Wave | Scope::Hook) && rules.overwrites_ignored();
         let skips_equal = policy.options.is_on("ApplyOutOfSyncOnly");
         for item in items {
-            let found = ignore.of_object(&item.value, self.to.value(&item.key).as_ref());
+            let live = self.to.value(&item.key);
+            let found = ignore.of_object(&item.value, live.as_ref());
             item.ignored = found.pointers;
             item.ignored_managers = found.managers;
             if overwrites
@@ -68,6 +73,7 @@ impl Applier<'_> {
             {
                 item.ignored.clear();
             }
+            item.ignored.extend(live.iter().flat_map(|it| adoption::tracking(&item.value, it)));
         }
     }
 

@@ -52,7 +52,7 @@ use super::{
 pub(super) use self::application::{Rules, Scope};
 pub(super) use kogge_sync::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 
-const OWNER: Owner = Owner {
+pub(crate) const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
     can_remove: |manager| manager == MANAGER || takeover::is_by_hand(manager),
 };

@@ -5,7 +5,9 @@
 //!
 //! Reading order: this file follows the planner, `step` makes one step, and `hooks` runs the hooks of a
 //! step. `result` writes the result of an attempt, and `deletion` has the hooks and guards of a deletion.
+//! `adoption` replaces the first sync after a takeover from Argo CD.
 
+mod adoption;
 mod deletion;
 mod hooks;
 mod result;
@@ -151,6 +153,9 @@ impl<'a> Run<'a> {
             return Err(Refused::Waits(breach).into());
         }
         self.hooks.observe().await?;
+        if self.is_adopted().await? {
+            return self.adopt().await;
+        }
         loop {
             let now = self.hooks.now();
             match self.decide() {

@@ -187,7 +187,7 @@ fn status_of(cache: &Cache, kustomization: &Value) -> Value {
 }
 
 /// The message of the first source that is not ready. A chart's repository comes before the chart.
-fn failed_source(cache: &Cache, kustomization: &Value) -> Option<String> {
+pub(crate) fn failed_source(cache: &Cache, kustomization: &Value) -> Option<String> {
     sources::keys_of(kustomization).iter().find_map(|key| {
         let source = cache.unmanaged(key)?;
         let ready =

@@ -7,7 +7,7 @@
 //! `kept`. This file pairs the results, with `cluster` for instances, `fates` for those that stay, and `release_warnings`. `commits` lists the
 //! commits between two revisions of a rollout. `recovery` compares the hub's version with the clusters instead, with
 //! `removals` for the deletions. `commit_effect` tells a rollout whether a commit is a revision. `switch` renders the
-//! instances that replace templates.
+//! instances that replace templates, and `trial` the Applications of a takeover.
 
 mod applications;
 mod apply;
@@ -24,6 +24,7 @@ mod removals;
 mod side;
 pub mod switch;
 mod sync_hooks;
+pub mod trial;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

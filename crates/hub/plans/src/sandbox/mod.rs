@@ -8,6 +8,7 @@
 //! only when they are called, and only in the `scope` of these changes: `place` updates the
 //! bindings, `render` the works, and `sources` applies Git.
 
+mod applications;
 pub mod place;
 pub(crate) mod render;
 pub(crate) mod scope;

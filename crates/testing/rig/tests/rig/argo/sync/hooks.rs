@@ -1,6 +1,9 @@
 //! Waves and hooks, also while the hub restarts.
 
+use kogge_api::{argo::Definition, kind::KUSTOMIZATION};
+use kogge_argo::adoption;
 use kogge_rig::instances::{config_map, freeze};
+use serde_json::json;
 
 use super::{App, HEALING, INSTANCE, job, marked, release};
 use crate::going_back::web;
@@ -241,4 +244,25 @@ fn restore_from_before_a_commit_does_not_repeat_its_migration() {
     assert!(app.shop.rig.end_recovery());
     assert_eq!(app.watch(200), "");
     assert_eq!(app.status("sync.phase"), "Succeeded");
+}
+
+#[test]
+fn mark_of_a_takeover_skips_the_hooks_only_while_the_objects_exist() {
+    let mut app = App::with(&release("1"), HEALING);
+    assert_eq!(app.watch(40), "+migrate:1 -migrate:1 web:1");
+    let hub = app.shop.hub.clone();
+    let parent = hub.find(&KUSTOMIZATION.key("kogge-system", "app")).unwrap();
+    let mark = adoption::mark(&Definition::of(&parent).unwrap().spec, &app.status("sync.revision"));
+    hub.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"app.member1": mark},
+        "metadata": {"namespace": "kogge-system", "name": adoption::LIST}}));
+    for (policy, want) in [("Orphan", ""), ("Delete", "+migrate:1 -migrate:1 web:1")] {
+        hub.patch("kustomization app -n kogge-system", json!({"spec": {"deletionPolicy": policy}}));
+        app.watch(5);
+        hub.delete("kustomization app -n kogge-system");
+        hub.wait_gone(format!("get {INSTANCE}"));
+        app.shop.cluster.delete("jobs --all");
+        app.set(HEALING);
+        assert_eq!(app.watch(40), want, "{policy}");
+        assert_eq!(app.status("sync.phase"), "Succeeded");
+    }
 }

@@ -4,13 +4,17 @@
 use std::{io::Write, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
-use kogge_migrate::adopt::{Request, Source, Takeover};
+use kogge_client::Client;
+use kogge_migrate::adopt::{Request, Source, Takeover, argocd};
+use kogge_model::command;
 
 use super::join;
 use crate::{
     clock,
     kubeconfig::{self, Target},
 };
+
+const INCOMPLETE: &str = "the takeover is incomplete; run the command again to finish it";
 
 /// Take over clusters and running workloads from another tool
 #[derive(Debug, clap::Args)]
@@ -25,6 +29,7 @@ pub struct Args {
 enum Command {
     Karmada(KarmadaArgs),
     Flux(FluxArgs),
+    Argocd(ArgocdArgs),
 }
 
 /// Take over Karmada's clusters, policies and workloads, without restarting a pod
@@ -73,6 +78,37 @@ struct FluxArgs {
     consent: Consent,
 }
 
+/// Take over the Applications of Argo CD, without restarting a pod
+///
+/// The clusters must be in the fleet, and the hub must run Applications. Without --yes the command
+/// prints its plan and changes nothing. With --yes it stops Argo CD's controllers, and copies the
+/// root Applications, the projects and the credentials of repositories to the hub. Nothing is
+/// deleted.
+///
+/// If the plan has risks, such as an object that would change on a cluster, the command lists them
+/// and exits with 1. An interrupted run can be repeated.
+#[derive(Debug, clap::Args)]
+struct ArgocdArgs {
+    /// Kubeconfig of the cluster on which Argo CD runs, with the rights of cluster-admin
+    #[arg(long, value_name = "FILE")]
+    argocd_kubeconfig: PathBuf,
+    /// Context in that kubeconfig [default: the current one]
+    #[arg(long, value_name = "CONTEXT")]
+    argocd_context: Option<String>,
+    /// Namespace of Argo CD. The hub needs a trusted namespace of the same name
+    #[arg(long, value_name = "NAMESPACE", default_value = "argocd")]
+    argocd_namespace: String,
+    /// Take only this Application with its children, while Argo CD keeps the others. Can be repeated
+    #[arg(long, value_name = "NAME")]
+    application: Vec<String>,
+    /// Kubeconfig of a cluster, in place of the hub's credentials. Clusters in pull mode need it.
+    /// Can be repeated
+    #[arg(long, value_name = "NAME=FILE", value_parser = named_file)]
+    cluster_kubeconfig: Vec<(String, PathBuf)>,
+    #[command(flatten)]
+    consent: Consent,
+}
+
 #[derive(Debug, clap::Args)]
 struct Consent {
     /// Carry the plan out
@@ -81,6 +117,20 @@ struct Consent {
     /// Accept the risks that the plan lists. Pods may restart
     #[arg(long)]
     force: bool,
+}
+
+impl Consent {
+    /// Whether the printed plan is carried out.
+    fn allows(&self, has_risks: bool, out: &mut dyn Write) -> anyhow::Result<bool> {
+        ensure!(
+            self.force || !has_risks,
+            "the plan has risks, so nothing was changed; resolve them, or accept them with --force"
+        );
+        if !self.yes {
+            writeln!(out, "Nothing was changed. To carry this plan out, add --yes")?;
+        }
+        Ok(self.yes)
+    }
 }
 
 fn named_file(text: &str) -> Result<(String, PathBuf), &'static str> {
@@ -96,6 +146,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let karmada = kubeconfig::from_file(&args.karmada_kubeconfig, context).await?;
             (Source::Karmada(karmada), &args.cluster_kubeconfig, &args.consent)
         }
+        Command::Argocd(args) => return Box::pin(adopt_argocd(args, hub, out)).await,
         Command::Flux(args) => (
             Source::Flux { has_instances: args.instances },
             &args.cluster_kubeconfig,
@@ -115,15 +166,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let request = Request { hub, source, files: files.clone(), now: clock::now };
     let takeover = Box::pin(Takeover::plan(request)).await?;
     write!(out, "{}", takeover.report())?;
-    ensure!(
-        consent.force || !takeover.has_risks(),
-        "the plan has risks, so nothing was changed; resolve them, or accept them with --force"
-    );
-    if !consent.yes {
-        return Ok(writeln!(out, "Nothing was changed. To carry this plan out, add --yes")?);
+    if !consent.allows(takeover.has_risks(), out)? {
+        return Ok(());
     }
     let done = Box::pin(carry_out(&takeover, locked_out, out)).await;
-    done.context("the takeover is incomplete; run the command again to finish it")?;
+    done.context(INCOMPLETE)?;
     Ok(writeln!(out, "kogge manages the installation. {next}")?)
 }
 
@@ -140,4 +187,26 @@ async fn carry_out(
     let handed_over = takeover.hand_over().await?;
     writeln!(out, "The hub has the policies and templates")?;
     Ok(takeover.finish(handed_over).await?)
+}
+
+async fn adopt_argocd(args: &ArgocdArgs, hub: Client, out: &mut dyn Write) -> anyhow::Result<()> {
+    let context = args.argocd_context.as_deref();
+    let request = argocd::Request {
+        hub,
+        argocd: kubeconfig::from_file(&args.argocd_kubeconfig, context).await?,
+        namespace: args.argocd_namespace.clone(),
+        files: args.cluster_kubeconfig.clone(),
+        only: args.application.clone(),
+        now: clock::now,
+    };
+    let takeover = argocd::Takeover::plan(request).await?;
+    write!(out, "{}", takeover.report())?;
+    if !args.consent.allows(takeover.has_risks(), out)? {
+        return Ok(());
+    }
+    takeover.lock_out().await.context(INCOMPLETE)?;
+    writeln!(out, "Argo CD leaves these Applications alone")?;
+    takeover.hand_over().await.context(INCOMPLETE)?;
+    let run = command!("kubectl get applications -n {}", args.argocd_namespace);
+    Ok(writeln!(out, "The hub runs them. See: {run}")?)
 }

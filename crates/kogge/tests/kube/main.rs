@@ -7,6 +7,7 @@ mod support;
 mod access;
 mod add_ons;
 mod adopt;
+mod adopt_argocd;
 mod aggregated;
 mod api;
 mod apps;

@@ -5,7 +5,10 @@
 //! the clusters with dry runs, and `decide` chooses an action for each object. `report` describes
 //! the plan. Then `takeover` joins each `cluster`, `handover` writes to the clusters and `copy` to
 //! the hub.
+//!
+//! `argocd` has its own steps, since its clusters are in the fleet already and get no works.
 
+pub mod argocd;
 mod cluster;
 mod copy;
 mod decide;

@@ -140,7 +140,10 @@ impl Plan {
 }
 
 /// Starts a hub in memory with these Cluster objects.
-async fn start(clusters: impl Iterator<Item = &Value>, now: fn() -> Timestamp) -> Result<Sandbox> {
+pub async fn start(
+    clusters: impl Iterator<Item = &Value>,
+    now: fn() -> Timestamp,
+) -> Result<Sandbox> {
     let mut sandbox =
         Hub::empty_sandbox(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
     let client = sandbox.client();
@@ -154,7 +157,7 @@ async fn start(clusters: impl Iterator<Item = &Value>, now: fn() -> Timestamp) -
     Ok(sandbox)
 }
 
-async fn list(hub: &Client, group: &str, kinds: &[&str]) -> Result<Vec<Value>> {
+pub async fn list(hub: &Client, group: &str, kinds: &[&str]) -> Result<Vec<Value>> {
     let mut found = Vec::new();
     for kind in kinds {
         found.extend(hub.list(&hub.resource_of_kind(group, kind).await?, "", "").await?);

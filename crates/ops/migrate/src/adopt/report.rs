@@ -1,6 +1,6 @@
 //! The text of a plan. It has names of objects and of fields, and no values. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::{ObjectKey, text::Table};
 
@@ -11,17 +11,24 @@ use super::{
 };
 
 pub fn text(plan: &Plan) -> String {
-    let sections = [
-        ("Clusters", plan.clusters.iter().map(cluster).collect()),
-        ("Objects", objects(plan)),
-        ("Notes", plan.notes.iter().cloned().collect()),
-        ("Risks", plan.risks.iter().cloned().collect()),
-    ];
+    let clusters = plan.clusters.iter().map(cluster).collect();
+    let own = vec![("Clusters".to_owned(), clusters), ("Objects".to_owned(), objects(plan))];
+    sections(own, &plan.notes, &plan.risks)
+}
+
+/// Writes sections, each with its title and its lines, and then the notes and the risks.
+pub fn sections(
+    mut all: Vec<(String, Vec<String>)>,
+    notes: &BTreeSet<String>,
+    risks: &BTreeSet<String>,
+) -> String {
+    all.push(("Notes".to_owned(), notes.iter().cloned().collect()));
+    all.push(("Risks".to_owned(), risks.iter().cloned().collect()));
     let mut text = String::new();
-    for (title, lines) in sections.iter().filter(|(_, lines)| !lines.is_empty()) {
+    for (title, lines) in all.iter().filter(|(_, lines)| !lines.is_empty()) {
         text += &format!("{title}:\n  {}\n\n", lines.join("\n  "));
     }
-    if plan.risks.is_empty() {
+    if risks.is_empty() {
         text += "No object changes its content on a cluster, so no pod restarts.\n";
     }
     text

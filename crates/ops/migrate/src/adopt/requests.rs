@@ -8,11 +8,14 @@ use kogge_client::{
     command_error::{Result, refuse},
 };
 use kogge_model::{Resource, object};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 /// The field manager of this command's writes.
 pub const MANAGER: &str = "kogge-adopt";
+
+/// The label of the objects that the takeover has suspended or scaled to zero on a cluster.
+pub const STOPPED: &str = "kogge.dev/stopped";
 
 const CONCURRENCY: usize = 16;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -83,4 +86,18 @@ pub async fn wait(failure: &str, check: impl AsyncFn() -> Result<bool, Error>) -
         sleep(POLL_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Returns when a controller has no pods.
+pub async fn scale_down(cluster: &Client, controller: &Value) -> Result<()> {
+    if controller["spec"]["replicas"] != 0 {
+        let patch = json!({"metadata": {"labels": {STOPPED: "true"}}, "spec": {"replicas": 0}});
+        merge(cluster, controller, patch).await?;
+    }
+    let has_no_pods = |deployment: Value| {
+        let count = |field| object::number(&deployment["status"], field).unwrap_or_default();
+        count("/replicas") + count("/terminatingReplicas") == 0
+    };
+    let failure = format!("{} still has pods", object::name(controller));
+    wait(&failure, async || Ok(find(cluster, controller).await?.is_none_or(has_no_pods))).await
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The label with the name of an object's former tool. It selects the objects for the way back.
-pub const ADOPTED: &str = "kogge.dev/adopted-from";
+pub const ADOPTED: &str = kogge_model::well_known::ADOPTED_FROM;
 
 pub const MAPS: [&str; 2] = ["labels", "annotations"];
 

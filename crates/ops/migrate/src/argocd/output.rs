@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_argo::set::values::merge;
 use kogge_api::{
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
     placing::{owner_selector, policy},
 };
+use kogge_argo::set::values::merge;
 use kogge_model::{Labels, Selector, object::text};
 use serde_json::{Value, json};
 

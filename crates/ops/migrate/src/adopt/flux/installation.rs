@@ -14,11 +14,11 @@ use serde_json::{Value, json};
 
 use super::{
     manifest,
-    marks::{self, COMPONENTS, KUSTOMIZATION, RELEASE, STOPPED},
+    marks::{self, COMPONENTS, KUSTOMIZATION, RELEASE},
 };
 use crate::adopt::{
     Objects,
-    requests::{all, find, stored_kinds},
+    requests::{STOPPED, all, find, stored_kinds},
 };
 
 /// The Flux of one cluster. The type has no `Debug`, since it contains Secrets.

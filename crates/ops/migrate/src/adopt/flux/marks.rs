@@ -13,9 +13,6 @@ pub const RELEASE: &str = "HelmRelease";
 /// to their monitors and dashboards too.
 pub const COMPONENTS: &str = "app.kubernetes.io/part-of=flux,app.kubernetes.io/instance";
 
-/// The label of the objects that the takeover has suspended or scaled to zero on a cluster.
-pub const STOPPED: &str = "kogge.dev/stopped";
-
 /// The kinds of Flux's toolkit that a hub runs, with their groups.
 const KINDS: [(&str, &str); 10] = [
     (KUSTOMIZATION, "kustomize"),

@@ -8,16 +8,16 @@ use kogge_client::{
     command_error::{Context as _, Result},
 };
 use kogge_model::{object, well_known::FLUX_FINALIZER};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     installation::{Installation, controllers},
-    marks::{self, STOPPED},
+    marks,
     start::owners,
 };
 use crate::adopt::{
     cluster::Cluster,
-    requests::{all, find, merge, wait},
+    requests::{STOPPED, all, merge, scale_down},
 };
 
 /// Describes the effect of [`apply`] for the plan.
@@ -56,17 +56,4 @@ async fn suspend(cluster: &Client, removes_finalizer: bool) -> Result<()> {
         merge(cluster, owner, patch)
     });
     Ok(all(patches).await.map(drop)?)
-}
-
-async fn scale_down(cluster: &Client, controller: &Value) -> Result<()> {
-    if controller["spec"]["replicas"] != 0 {
-        let patch = json!({"metadata": {"labels": {STOPPED: "true"}}, "spec": {"replicas": 0}});
-        merge(cluster, controller, patch).await?;
-    }
-    let has_no_pods = |deployment: Value| {
-        let count = |field| object::number(&deployment["status"], field).unwrap_or_default();
-        count("/replicas") + count("/terminatingReplicas") == 0
-    };
-    let failure = format!("{} still has pods", object::name(controller));
-    wait(&failure, async || Ok(find(cluster, controller).await?.is_none_or(has_no_pods))).await
 }

@@ -168,7 +168,7 @@ fn object_on_fewer_clusters_than_its_owner_is_placed_by_name() {
 #[test]
 fn only_the_suspensions_of_the_takeover_end() {
     let mut stopped = kustomization("stopped", &json!({"suspend": true}));
-    stopped["metadata"]["labels"][marks::STOPPED] = "true".into();
+    stopped["metadata"]["labels"][crate::adopt::requests::STOPPED] = "true".into();
     let combined =
         combine([("eu", vec![stopped, kustomization("paused", &json!({"suspend": true}))])]);
     let is_held = |name| item(&combined, name)["metadata"]["annotations"].is_object();

@@ -18,8 +18,8 @@ use kogge_model::{
 };
 use serde_json::{Value, json};
 
-pub use self::stages::{Rollout, Strategy};
 use self::generators::{ANY_CLUSTER, Generators, Params};
+pub use self::stages::{Rollout, Strategy};
 use super::{
     app::{Application, annotation_notes, sanitized},
     fields::{Fields, is_set, scalar},

@@ -1,0 +1,92 @@
+//! Gives the hub the roots, and waits until it has adopted their objects.
+
+use std::collections::BTreeMap;
+
+use kogge_api::{argo::APPLICATION, kind::KUSTOMIZATION};
+use kogge_argo::adoption::LIST;
+use kogge_client::{
+    Client, DeleteOptions,
+    command_error::{Context as _, Result, refuse},
+};
+use kogge_model::{ObjectKey, command, well_known::ADOPTED_FROM};
+use kogge_owners::lineage::key_on;
+use serde_json::{Value, json};
+
+use super::{
+    Request, compare,
+    decide::Start,
+    plan::{Instance, Plan},
+};
+use crate::adopt::{
+    copy::{self, Item},
+    requests::{all, find, merge, wait},
+};
+
+pub async fn apply(request: &Request, plan: &Plan) -> Result<()> {
+    let hub = &request.hub;
+    for Instance { cluster, objects, .. } in &plan.instances {
+        let client = &plan.clusters[cluster].client;
+        let marks = objects.iter().filter_map(|it| it.tracking.as_ref());
+        let kept = all(marks.map(|it| compare::keep(client, it))).await;
+        kept.with_context(|| format!("could not keep Argo CD's marks on {cluster}"))?;
+    }
+    write_marks(request, plan).await?;
+    write(hub, &plan.settings).await?;
+    for copy in &plan.replaced {
+        release(hub, copy).await?;
+    }
+    write(hub, &plan.roots).await?;
+    for instance in plan.instances.iter().filter(|it| it.is_awaited) {
+        await_adoption(hub, instance).await?;
+    }
+    Ok(())
+}
+
+async fn write(hub: &Client, items: &[Item]) -> Result<()> {
+    match copy::write(hub, items, false).await?.first_key_value() {
+        Some((key, why)) => refuse(format!("the hub refuses {key}: {why}")),
+        None => Ok(()),
+    }
+}
+
+fn key_of(instance: &Instance) -> ObjectKey {
+    let ObjectKey { namespace, name, .. } = &instance.application;
+    key_on(&instance.cluster, &KUSTOMIZATION.key(namespace, name))
+}
+
+fn named(key: &ObjectKey) -> Value {
+    json!({"apiVersion": KUSTOMIZATION.api_version(), "kind": KUSTOMIZATION.name,
+        "metadata": {"namespace": key.namespace, "name": key.name}})
+}
+
+/// Also removes the marks that an earlier run has left for Applications that now differ.
+async fn write_marks(request: &Request, plan: &Plan) -> Result<()> {
+    let metadata =
+        json!({"namespace": request.namespace, "name": LIST, "labels": {ADOPTED_FROM: "argocd"}});
+    let list = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    write(&request.hub, &[Item::new(&list, None)]).await?;
+    let mark = |it: &Instance| (it.start == Start::Adopts).then(|| it.mark.clone());
+    let marks: BTreeMap<_, _> =
+        plan.instances.iter().map(|it| (key_of(it).name, mark(it))).collect();
+    Ok(merge(&request.hub, &list, json!({"data": marks})).await?)
+}
+
+/// Deletes an Application of the hub without its objects.
+async fn release(hub: &Client, application: &Value) -> Result<()> {
+    let key = ObjectKey::of(application);
+    merge(hub, application, json!({"metadata": {"finalizers": null}})).await?;
+    hub.delete(&APPLICATION.resource(), &key.namespace, &key.name, &DeleteOptions::default())
+        .await?;
+    let parent = named(&key);
+    let failure = format!("the hub has not released the objects of {key}");
+    wait(&failure, async || Ok(find(hub, &parent).await?.is_none())).await
+}
+
+async fn await_adoption(hub: &Client, instance: &Instance) -> Result<()> {
+    let key = key_of(instance);
+    let run = command!("kogge why kustomization/{} -n {}", key.name, key.namespace);
+    let failure = format!("the hub has not taken over {}; see: {run}", instance.application);
+    let own = named(&key);
+    let has_begun = |it: Value| it["status"]["sync"]["phase"].is_string();
+    wait(&failure, async || Ok(find(hub, &own).await?.is_some_and(has_begun))).await
+}

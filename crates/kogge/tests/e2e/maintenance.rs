@@ -155,7 +155,7 @@ fn guide_predicts_and_plays_an_outage() {
         ("cordon cluster member2 --dry-run", "cluster/member2 cordoned (dry run)"),
         ("drain member2 --dry-run -o json", "\"isDrain\": true"),
         ("uncordon --cluster region=us --dry-run", "cluster/member3 already uncordoned"),
-        ("--context member1 -n=shop why deploy/checkout", "use the fleet's context"),
+        ("--context member1 -n=shop why deploy/checkout", "the context of its hub shows why"),
         ("drain membr1", "did you mean member1?"),
         ("plan --lose region=ue", "no cluster matches"),
         ("plan --lose member1 --context member1", "use the fleet's context"),

@@ -47,6 +47,14 @@ impl Error {
         ))
     }
 
+    pub(crate) fn secrets_scheme(file: &str) -> Self {
+        Self::Unsupported(format!(
+            "{file} needs the plugin helm-secrets, which the hub does not run; remove the scheme if \
+             the file is plain, or else move its values into an encrypted Secret in a further \
+             source, and {DECRYPT}"
+        ))
+    }
+
     pub(crate) fn encrypted_values(file: &str) -> Self {
         Self::Unsupported(format!(
             "{file} is encrypted with SOPS, and the hub decrypts no values of a chart; move the \

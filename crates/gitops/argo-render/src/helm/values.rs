@@ -74,7 +74,7 @@ fn locate(part: &Part<'_>, given: &str, field: &str) -> Result<Place, Error> {
     let path = part.expand(&if lender.is_some() { format!("/{rest}") } else { given.to_owned() });
     match path.split_once("://") {
         None => Ok(Place { lender, path: part.files.resolve(&path)? }),
-        Some((scheme, _)) if scheme.starts_with("secrets") => Err(Error::encrypted_values(given)),
+        Some((scheme, _)) if scheme.starts_with("secrets") => Err(Error::secrets_scheme(given)),
         Some(_) => Err(Error::Unsupported(format!(
             "{field} has a URL, which is not supported, since no revision would pin its content; \
              add its repository as a source with ref: NAME, and write $NAME/PATH"

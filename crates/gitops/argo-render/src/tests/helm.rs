@@ -141,5 +141,9 @@ fn bad_settings_of_a_chart_are_named() {
     shop.fails(&source("releaseName: --help"), "release name");
     shop.fails(&source("fileParameters: [{name: 'a=b,c', path: Chart.yaml}]"), "not the name of a");
     shop.is_unsupported(&source("valueFiles: [secrets.yaml]"), "is encrypted with SOPS");
+    shop.is_unsupported(
+        &source("valueFiles: ['secrets://a.yaml']"),
+        "needs the plugin helm-secrets",
+    );
     shop.is_unsupported(&source("valueFiles: ['https://a.example/a.yaml']"), "has a URL");
 }

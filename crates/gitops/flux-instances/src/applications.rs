@@ -8,33 +8,32 @@ use std::sync::Arc;
 use kogge_api::{
     argo::{APPLICATION, APPLICATION_SET, Definition, runs_set},
     flux::{INSTANCES, Instance, Kustomization},
+    kind::KUSTOMIZATION,
 };
 use kogge_argo::{convert::to_kustomization, set};
 use kogge_flux_core::context::Context;
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, well_known::KUSTOMIZATION_NAME};
-use kogge_owners::kinds;
+use kogge_owners::{kinds, lineage::kustomization_of};
 use serde_json::Value;
 
-/// Returns the key of the writer's own Application, if the result has that. It is left out.
+/// Returns the keys of the writer's own Application and set, if the result has them. They are left out.
 pub(super) fn convert(
     hub: &Context,
     writer: &Kustomization,
     objects: &mut Arc<Vec<RenderedObject>>,
-) -> Result<Option<ObjectKey>, String> {
+) -> Result<Vec<ObjectKey>, String> {
     let is_argos = |it: &RenderedObject| object::group(&it.value) == APPLICATION.group;
     // A cluster outside the fleet may have its own Argo CD.
     let is_outside = writer.spec.rest.get("kubeConfig").is_some_and(|it| !it.is_null());
     if !objects.iter().any(is_argos) || !kinds::runs_applications(&hub.cache) || is_outside {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let metadata = &writer.metadata;
-    let is_application = writer.spec.rest.contains_key("application");
-    let own = is_application
-        .then(|| APPLICATION.key(&metadata.namespace, Instance::plain_name(metadata)));
+    let own = own_keys(hub, writer);
     let objects = Arc::make_mut(objects);
-    let is_own = |it: &mut RenderedObject| own == Some(ObjectKey::of(&it.value));
-    let left_out = objects.extract_if(.., is_own).count() > 0;
+    let is_own = |it: &mut RenderedObject| own.contains(&ObjectKey::of(&it.value));
+    let left_out = objects.extract_if(.., is_own).map(|it| ObjectKey::of(&it.value)).collect();
     let cluster = Instance::of_metadata(metadata).map(|it| it.cluster);
     let set = writer.spec.application_set().map_err(|it| it.to_string())?;
     let stored_on = cluster.or(set.as_ref().map(|it| it.stored_on.as_str())).unwrap_or_default();
@@ -58,7 +57,22 @@ pub(super) fn convert(
             super::manifest::map(&mut value["metadata"], "annotations").remove(INSTANCES);
         }
     }
-    Ok(own.filter(|_| left_out))
+    Ok(left_out)
+}
+
+/// The Application that a Kustomization runs, and the set that has generated it.
+fn own_keys(hub: &Context, writer: &Kustomization) -> Vec<ObjectKey> {
+    if !writer.spec.rest.contains_key("application") {
+        return Vec::new();
+    }
+    let namespace = &writer.metadata.namespace;
+    let name = Instance::plain_name(&writer.metadata);
+    let parent = hub.cache.unmanaged(&KUSTOMIZATION.key(namespace, name));
+    let maker = parent.and_then(|it| kustomization_of(&it));
+    let set = maker
+        .as_ref()
+        .and_then(|it| Some(APPLICATION_SET.key(&it.namespace, set::convert::set_name(&it.name)?)));
+    [APPLICATION.key(namespace, name)].into_iter().chain(set).collect()
 }
 
 /// Whether an object in the result of an instance runs a set, or an Application with a destination of its own.

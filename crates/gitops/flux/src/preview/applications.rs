@@ -5,10 +5,12 @@
 
 use kogge_api::{
     argo::{APPLICATION, APPLICATION_SET, Definition, runs_either, runs_set},
+    condition::PRUNE_HELD,
     flux::{Instance, Kustomization, KustomizationSpec},
     kind::KUSTOMIZATION,
 };
 use kogge_argo::set::{convert::kustomization_name, is_created_only};
+use kogge_engine::cache::Cache;
 use kogge_flux_core::context::Versions;
 use kogge_flux_kustomizations::deletes_objects;
 use kogge_model::{ObjectKey, object};
@@ -96,7 +98,8 @@ impl Side {
                 }
             }
             let own = stored.iter().filter(|it| kustomization_of(it).as_ref() == Some(&key));
-            for parent in own.filter(|_| set.as_ref().is_none_or(|it| it.spec.prune)) {
+            let prunes = |set: &Kustomization| set.spec.prune && !holds_removals(&hub.cache, &key);
+            for parent in own.filter(|_| set.as_ref().is_none_or(prunes)) {
                 replaced.entry(ObjectKey::of(parent)).or_default();
             }
         }
@@ -128,6 +131,15 @@ impl Side {
         all.extend(rendered.map(|(key, (_, it))| (key.clone(), Some(it.clone()))));
         all
     }
+}
+
+/// A removal that waits for an approval is no part of the hub's present version. A copy with the approval
+/// has made it by now.
+fn holds_removals(cache: &Cache, set: &ObjectKey) -> bool {
+    let is_held = |condition: &Value| condition["reason"] == PRUNE_HELD;
+    cache
+        .unmanaged(set)
+        .is_some_and(|it| object::items(&it, "/status/conditions").iter().any(is_held))
 }
 
 fn has_failure(results: &[Expanded], instance: &Value) -> bool {

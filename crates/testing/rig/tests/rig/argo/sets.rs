@@ -143,7 +143,8 @@ fn deletion_without_its_dependents_or_of_the_namespace_leaves_the_objects() {
 
 #[test]
 fn label_adds_a_cluster_at_once_and_removes_it_only_after_an_approval() {
-    let mut argo = Argo::on(Rig::up(3), &[web(1)]);
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let mut argo = Argo::on(rig, &[web(1)]);
     argo.hub.label("cluster member2", "shop=yes");
     argo.hub.apply(argo.set_of_clusters("shop: 'yes'", ""));
     argo.shows("web-member2", "Synced");
@@ -156,6 +157,8 @@ fn label_adds_a_cluster_at_once_and_removes_it_only_after_an_approval() {
     argo.rig.restart_hub();
     argo.rig.pass_seconds(1200);
     assert_eq!(argo.uid("member3", "pvc data"), before);
+    let plan = argo.hub.kogge("approve kustomization/appset-shop -n argocd --dry-run").ok();
+    assert!(plan.contains("delete persistentvolumeclaim/data"), "{plan}");
     argo.hub.annotate("kustomization appset-shop -n argocd", "kogge.dev/approve-deletions=true");
     argo.rig.cluster("member3").wait_gone("get pvc data");
     argo.rig.cluster("member2").shows("get pvc data", "data");
@@ -241,4 +244,33 @@ fn plan_shows_the_objects_of_new_and_removed_directories_and_sets() {
         &["member1", "+ create configmap/blog"],
         "configmap/web",
     );
+}
+
+#[test]
+fn set_that_its_own_application_brings_runs() {
+    let argo = directories(Rig::up(2), "");
+    let own = argo.set_of_directories("") + &config_map("default", "beside", 1);
+    argo.commit(&[("apps/own/all.yaml", own)]);
+    argo.shows("own", "Synced");
+    argo.rig.cluster("member2").shows("get configmap beside", "beside");
+}
+
+#[test]
+fn approval_of_a_step_shows_the_objects_of_a_removed_application() {
+    let Some(rig) = Rig::up_or_skip(2) else { return };
+    let steps = "strategy: {type: RollingSync, rollingSync: {steps: [
+    {matchExpressions: [{key: cluster, operator: In, values: [member2]}], maxUpdate: 0}]}}";
+    let argo = Argo::on(rig, &[web(1), ("apps/blog/all.yaml", config_map("default", "blog", 1))]);
+    argo.hub.apply(argo.set_of_directories(steps));
+    let approve = |flags: &str| {
+        let phase = "get stagedrollout appset-shop -n argocd -o jsonpath={.status.phase}";
+        argo.hub.shows(phase, "WaitingForApproval");
+        argo.hub.kogge(format!("rollout approve appset-shop -n argocd {flags}")).ok()
+    };
+    argo.rig.pass_seconds(60);
+    approve("");
+    argo.shows("blog", "Synced");
+    argo.commit(&[("apps/blog/all.yaml", String::new())]);
+    let plan = approve("--dry-run");
+    assert!(plan.contains("delete configmap/blog"), "{plan}");
 }

@@ -2,7 +2,7 @@
 
 use kogge_api::flux::{Kustomization, SyncPart};
 use kogge_argo::{
-    adoption,
+    adoption::Mark,
     project::Refusal,
     sync::{self, Role},
 };
@@ -25,7 +25,7 @@ use super::{
 
 /// The render of an instance. It has no `Debug`, since it may have Secrets.
 pub struct Tried {
-    /// The instance's entry in [`adoption::LIST`].
+    /// The [entry](Mark::entry) of the render's mark.
     pub mark: String,
     /// Each has a namespace, also if its kind has none.
     pub objects: Vec<Value>,
@@ -60,14 +60,15 @@ impl KustomizationController {
         let mut hooks = Vec::new();
         for it in all {
             match Role::of(&it, &rules.policy.options) {
-                Role::Object => objects.push(normalized(&it, true)),
+                Role::Object => objects.push(it),
                 Role::Hook(parts) if parts.iter().any(|it| *it <= SyncPart::PostSync) => {
                     hooks.push(it);
                 }
                 Role::Hook(_) => {}
             }
         }
-        let mark = adoption::mark(&definition.spec, &revision);
+        let mark = Mark::of(&definition.spec, &revision, objects.iter()).entry();
+        let objects = objects.iter().map(|it| normalized(it, true)).collect();
         Ok(Tried { mark, objects, hooks, limits, rules })
     }
 }

@@ -94,7 +94,7 @@ fn refuse_mirror(request: &AdmissionRequest, key: &ObjectKey, cache: &Cache) -> 
         let run = command!("kubectl delete kustomization {} -n {}", name, namespace);
         return Some(format!(
             "{key} comes from Git or from an ApplicationSet; remove it there, and if its writer does not \
-             prune, run: {run}"
+             prune, delete it with its objects: {run}"
         ));
     }
     let is_changed = ["spec", "operation"].iter().any(|it| new[it] != request.old[it])

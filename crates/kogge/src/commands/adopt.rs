@@ -208,5 +208,5 @@ async fn adopt_argocd(args: &ArgocdArgs, hub: Client, out: &mut dyn Write) -> an
     writeln!(out, "Argo CD leaves these Applications alone")?;
     takeover.hand_over().await.context(INCOMPLETE)?;
     let run = command!("kubectl get applications -n {}", args.argocd_namespace);
-    Ok(writeln!(out, "The hub runs them. See: {run}")?)
+    Ok(writeln!(out, "The hub has them. See: {run}")?)
 }

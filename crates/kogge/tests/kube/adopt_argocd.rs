@@ -118,10 +118,15 @@ fn applications_are_adopted_without_restarts_and_can_return() {
     risks_change_nothing(&world);
     one_application_moves_alone(&world);
     assert_eq!(world.running(), before);
+    // The hub's source is now behind Git and Argo CD.
+    world.commit("sites/blog/all.yaml", "title: news", "title: today");
+    world.sync("blog", "sites/blog/all.yaml");
+    let before = world.running();
     let done = world.adopt("--yes").ok();
     assert!(done.contains("Git replaces the hub's copy of application"), "{done}");
     assert_eq!(world.cluster.get(format!("{CONTROLLER} -o jsonpath={{.spec.replicas}}")), "0");
     world.hub.shows("get application blog -n argocd", "Synced");
+    assert_eq!(world.cluster.get(format!("application shop -n argocd -o {SKIP}")), "");
     world.adopt("--yes").ok();
     assert_eq!(world.running(), before);
     field_that_leaves_git_leaves_the_cluster(&world);
@@ -176,8 +181,13 @@ fn one_application_moves_alone(world: &World) {
 fn field_that_leaves_git_leaves_the_cluster(world: &World) {
     world.commit("sites/blog/all.yaml", ", old: gone", "");
     let request = "reconcile.fluxcd.io/requestedAt=now";
-    world.hub.kubectl(format!("annotate gitrepositories --all -n argocd {request}")).ok();
-    world.cluster.shows("get configmap blog -n default -o jsonpath={.data}", r#"{"title":"news"}"#);
+    world
+        .hub
+        .kubectl(format!("annotate gitrepositories --all -n argocd --overwrite {request}"))
+        .ok();
+    world
+        .cluster
+        .shows("get configmap blog -n default -o jsonpath={.data}", r#"{"title":"today"}"#);
 }
 
 fn way_back_keeps_all_objects(world: &World) {

@@ -4,7 +4,10 @@
 //! repair, and ignored fields keep their values.
 
 use kogge_api::argo::Definition;
-use kogge_argo::{adoption, sync::run};
+use kogge_argo::{
+    adoption::{self, Mark},
+    sync::run,
+};
 use kogge_model::ObjectKey;
 
 use super::{Run, Stop};
@@ -40,7 +43,9 @@ impl Run<'_> {
         let key = ObjectKey::new("", "ConfigMap", &me.namespace, adoption::LIST);
         let found = hub.cache.unmanaged(&key).zip(Definition::of(self.stored));
         found.is_some_and(|(list, definition)| {
-            list["data"][&me.name] == adoption::mark(&definition.spec, self.version.revision)
+            let objects = self.version.rendered.iter().map(|it| &it.value);
+            let mark = || Mark::of(&definition.spec, self.version.revision, objects);
+            list["data"][&me.name].as_str().is_some_and(|entry| mark().matches(entry))
         })
     }
 

@@ -97,7 +97,7 @@ pub async fn render(hub: &Shared, git: &Git, key: &ObjectKey) -> Result<Trial, S
     if let Some(why) = failed_source(&hub.cache, &stored) {
         return Err(why);
     }
-    let read = |it: &Value| Kustomization::deserialize(it).map_err(|it| it.to_string());
+    let read = |stored: &Value| Kustomization::deserialize(stored).map_err(|it| it.to_string());
     let mut trial = Trial::default();
     if is_set {
         let objects = controller.preview(&read(&stored)?, &|_| None).await;

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::{fleet::SyncMode, kind::CLUSTER};
+use kogge_api::{condition::FROZEN, fleet::SyncMode, kind::CLUSTER};
 use kogge_client::{
     Client,
     command_error::{CommandError, Context as _, Result, refuse, require},
 };
 use kogge_join::cluster_id;
+use kogge_model::object;
 
 use super::Request;
 use crate::adopt::cluster::spec;
@@ -16,6 +17,7 @@ pub struct Reached {
     pub client: Client,
     /// Argo CD runs on this cluster.
     pub is_local: bool,
+    pub is_frozen: bool,
 }
 
 pub async fn reach<'a>(
@@ -52,5 +54,5 @@ async fn reach_one(request: &Request, name: &str, local: &str) -> Result<Reached
     };
     let id = cluster_id(&client).await?;
     require(spec.id.is_empty() || spec.id == id, "its kubeconfig leads to another cluster")?;
-    Ok(Reached { client, is_local: id == local })
+    Ok(Reached { client, is_local: id == local, is_frozen: object::is_true(&stored, FROZEN) })
 }

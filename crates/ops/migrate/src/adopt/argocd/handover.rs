@@ -2,13 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::{argo::APPLICATION, kind::KUSTOMIZATION};
-use kogge_argo::adoption::LIST;
+use kogge_api::{
+    argo::APPLICATION,
+    kind::{GIT_REPOSITORY, HELM_CHART, HELM_REPOSITORY, KUSTOMIZATION, OCI_REPOSITORY},
+};
+use kogge_argo::{adoption::LIST, sources::PREFIX};
 use kogge_client::{
     Client, DeleteOptions,
     command_error::{Context as _, Result, refuse},
 };
-use kogge_model::{ObjectKey, command, well_known::ADOPTED_FROM};
+use kogge_model::{
+    ObjectKey, command, object,
+    well_known::{ADOPTED_FROM, REQUESTED_AT},
+};
 use kogge_owners::lineage::key_on;
 use serde_json::{Value, json};
 
@@ -32,6 +38,7 @@ pub async fn apply(request: &Request, plan: &Plan) -> Result<()> {
     }
     write_marks(request, plan).await?;
     write(hub, &plan.settings).await?;
+    fetch_sources(request).await?;
     for copy in &plan.replaced {
         release(hub, copy).await?;
     }
@@ -71,6 +78,27 @@ async fn write_marks(request: &Request, plan: &Plan) -> Result<()> {
     Ok(merge(&request.hub, &list, json!({"data": marks})).await?)
 }
 
+/// An Application shares its source with those that the hub runs already. With an older commit of that
+/// source, its first sync would go back to an older version.
+async fn fetch_sources(Request { hub, namespace, now, .. }: &Request) -> Result<()> {
+    let time = now().to_string();
+    let patch = json!({"metadata": {"annotations": {REQUESTED_AT: time}}});
+    for kind in [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY, HELM_CHART] {
+        let mut sources = hub.list(&kind.resource(), namespace, "").await?;
+        // A repository of the type `oci` has no index, and a source without an artifact has no older one.
+        sources.retain(|it| {
+            object::name(it).starts_with(PREFIX) && it["status"]["artifact"].is_object()
+        });
+        all(sources.iter().map(|it| merge(hub, it, patch.clone()))).await?;
+        let is_fetched = |it: Value| it["status"]["lastHandledReconcileAt"] == time;
+        for source in &sources {
+            let failure = format!("the hub has not fetched {}", ObjectKey::of(source));
+            wait(&failure, async || Ok(find(hub, source).await?.is_none_or(is_fetched))).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Deletes an Application of the hub without its objects.
 async fn release(hub: &Client, application: &Value) -> Result<()> {
     let key = ObjectKey::of(application);
@@ -84,7 +112,7 @@ async fn release(hub: &Client, application: &Value) -> Result<()> {
 
 async fn await_adoption(hub: &Client, instance: &Instance) -> Result<()> {
     let key = key_of(instance);
-    let run = command!("kogge why kustomization/{} -n {}", key.name, key.namespace);
+    let run = command!("kubectl describe applications -n {}", key.namespace);
     let failure = format!("the hub has not taken over {}; see: {run}", instance.application);
     let own = named(&key);
     let has_begun = |it: Value| it["status"]["sync"]["phase"].is_string();

@@ -6,20 +6,33 @@ use kogge_client::{
     Client,
     command_error::{Context as _, Result},
 };
-use kogge_model::{ObjectKey, command, object, well_known::LAST_APPLIED};
+use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use serde_json::{Value, json};
 
-use super::installation::Installation;
+use super::{installation::Installation, roots::is_locked_by_takeover};
 use crate::adopt::requests::{all, merge, scale_down};
 
 const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 
 pub enum Lockout {
-    Controllers(Vec<Value>),
+    /// `skipped` has the Applications that an earlier takeover has annotated. Argo CD must run them again
+    /// if it returns.
+    Controllers {
+        controllers: Vec<Value>,
+        skipped: Vec<Value>,
+    },
     Applications(Vec<Value>),
 }
 
 impl Lockout {
+    pub fn of_all(found: &Installation) -> Self {
+        let skipped = found.objects.values().filter(|it| is_locked_by_takeover(it));
+        Self::Controllers {
+            controllers: found.controllers.clone(),
+            skipped: skipped.cloned().collect(),
+        }
+    }
+
     /// The lockout of the Applications and sets in `taken`. The error names the object that would undo it.
     pub fn of_some(found: &Installation, taken: &[&ObjectKey]) -> Result<Self, String> {
         let mut applications = Vec::new();
@@ -42,7 +55,9 @@ impl Lockout {
 
     pub fn describe(&self) -> Vec<String> {
         match self {
-            Self::Controllers(all) => all.iter().map(describe_stop).collect(),
+            Self::Controllers { controllers, .. } => {
+                controllers.iter().map(describe_stop).collect()
+            }
             Self::Applications(all) => {
                 let line = |it| format!("{} gets {SKIP_RECONCILE}", ObjectKey::of(it));
                 all.iter().map(line).collect()
@@ -51,7 +66,7 @@ impl Lockout {
     }
 
     pub fn risks(&self) -> Vec<String> {
-        let Self::Controllers(all) = self else { return Vec::new() };
+        let Self::Controllers { controllers: all, .. } = self else { return Vec::new() };
         if all.is_empty() {
             return vec!["found no controller of Argo CD; stop it yourself".to_owned()];
         }
@@ -65,10 +80,14 @@ impl Lockout {
     pub async fn apply(&self, cluster: &Client) -> Result<()> {
         let locked = async {
             match self {
-                Self::Controllers(controllers) => {
+                Self::Controllers { controllers, skipped } => {
                     for it in controllers {
                         scale_down(cluster, it).await?;
                     }
+                    // A controller that the command has not found may still run.
+                    let skipped = skipped.iter().filter(|_| !controllers.is_empty());
+                    let patch = json!({"metadata": {"annotations": {SKIP_RECONCILE: null}}});
+                    all(skipped.map(|it| merge(cluster, it, patch.clone()))).await?;
                 }
                 Self::Applications(applications) => {
                     let patch = json!({"metadata": {"annotations": {SKIP_RECONCILE: "true"}}});
@@ -87,15 +106,7 @@ fn describe_stop(controller: &Value) -> String {
     if replicas == 0 {
         return format!("{key} is stopped");
     }
-    let kind = key.kind.to_lowercase();
-    let back = command!(
-        "kubectl scale {} {} -n {} --replicas={}",
-        kind,
-        key.name,
-        key.namespace,
-        replicas.to_string()
-    );
-    format!("{key} is scaled to 0; the way back is: {back}")
+    format!("{key} is scaled from {replicas} to 0")
 }
 
 /// The reason why the set or the parent of an Application would remove a new annotation. An ordinary sync

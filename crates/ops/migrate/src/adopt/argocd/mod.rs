@@ -5,12 +5,14 @@
 //!
 //! Reading order: `installation` reads Argo CD, and `roots` chooses the objects for the hub. `plan` renders
 //! them, `compare` tries one object on its cluster, which `clusters` reaches, and
-//! `decide` judges an Application. `report` describes the plan. Then
+//! `decide` and `definition` judge an Application.
+//! `report` describes the plan. Then
 //! `lockout` ends Argo CD's work, and `handover` starts that of the hub.
 
 mod clusters;
 mod compare;
 mod decide;
+mod definition;
 mod handover;
 mod installation;
 mod lockout;

@@ -26,6 +26,7 @@ use super::{
     clusters::{self, Reached},
     compare::{Compared, Comparison},
     decide::{self, Observed, Start},
+    definition,
     installation::{Installation, resources},
     lockout::Lockout,
     roots,
@@ -75,7 +76,7 @@ impl Plan {
         let trials = Box::pin(render(request, &found, &roots, definitions)).await?;
         let taken: BTreeSet<_> = trials.keys().collect();
         let lockout = if only.is_empty() {
-            Lockout::Controllers(found.controllers.clone())
+            Lockout::of_all(&found)
         } else {
             Lockout::of_some(&found, &Vec::from_iter(taken.clone()))
                 .map_err(CommandError::refused)?
@@ -98,6 +99,11 @@ impl Plan {
             Box::pin(plan.add(&found, &trials, key)).await?;
         }
         plan.check_own_cluster(&found);
+        let frozen = plan.clusters.iter().filter(|(_, it)| it.is_frozen);
+        let risk = |(name, _)| {
+            format!("{name} is frozen, so the hub would take nothing over there until that ends")
+        };
+        plan.risks.extend(frozen.map(risk));
         plan.add_leftovers(&found, &trials, only.is_empty());
         plan.find_replaced(hub, &trials).await?;
         Ok(plan)
@@ -117,6 +123,13 @@ impl Plan {
                 }
                 None => continue,
             };
+            if let Some(live) = found.objects.get(&key).filter(|_| APPLICATION.matches(&key)) {
+                let fields =
+                    list(definition::differences(&roots::copy(live).object, &written), MOST_NAMED);
+                let risk =
+                    format!("Argo CD runs {key} with other values than Git has for {fields}");
+                self.risks.extend((!fields.is_empty()).then_some(risk));
+            }
             let mut is_free = is_free && object::label(&written, ROLLING_SYNC).is_none();
             for (cluster, tried) in &trial.renders {
                 let instance = self.compare(found, &written, cluster, tried).await;

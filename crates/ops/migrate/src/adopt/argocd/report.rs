@@ -35,7 +35,9 @@ fn lines(instance: &Instance) -> Vec<String> {
     let title = match instance.start {
         Start::Adopts => {
             let objects = count(instance.objects.len(), "object");
-            return vec![format!("{name}: takes over {objects} without a change")];
+            let when =
+                if instance.is_awaited { "" } else { ", once its parent or its stage lets it" };
+            return vec![format!("{name}: takes over {objects} without a change{when}")];
         }
         Start::Suspended => return vec![format!("{name}: stays suspended")],
         Start::Syncs => format!("{name}: syncs"),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::argo::{APPLICATION, PROJECT};
+use kogge_api::argo::{APPLICATION, APPLICATION_SET, PROJECT};
 use kogge_argo::{
     convert::{SKIP_RECONCILE, is_argos},
     project,
@@ -23,7 +23,7 @@ pub fn of(
     only: &[String],
 ) -> Result<Vec<ObjectKey>, String> {
     if only.is_empty() {
-        let is_root = |key: &&ObjectKey| !PROJECT.matches(key) && found.writer(key).is_none();
+        let is_root = |key: &&ObjectKey| !PROJECT.matches(key) && is_at_top(found, key);
         let staying = found.objects.iter().filter(|(_, it)| !object::is_deleting(it));
         return Ok(staying.map(|(key, _)| key).filter(is_root).cloned().collect());
     }
@@ -34,6 +34,12 @@ pub fn of(
     // A chosen parent brings its child.
     let is_root = |key: &&ObjectKey| ancestors(found, key).all(|it| !chosen.contains(&it));
     Ok(chosen.iter().filter(is_root).cloned().collect())
+}
+
+/// A set may come from one of its own Applications. Somebody has applied it by hand at first.
+fn is_at_top(found: &Installation, key: &ObjectKey) -> bool {
+    found.writer(key).is_none()
+        || APPLICATION_SET.matches(key) && ancestors(found, key).any(|it| it == *key)
 }
 
 fn ancestors(found: &Installation, key: &ObjectKey) -> impl Iterator<Item = ObjectKey> {

@@ -2,7 +2,7 @@
 
 use kogge_rig::instances::{claim, config_map};
 
-use super::{AUTOMATED, Argo};
+use super::{AUTOMATED, Argo, CASCADE};
 
 const DEFINITION: &str = "---
 apiVersion: apiextensions.k8s.io/v1
@@ -84,4 +84,29 @@ fn pending_manual_sync_delays_no_other_deletion() {
         argo.hub.get("applications -n argocd -o jsonpath={.items[*].metadata.name}"),
         "blog"
     );
+}
+
+#[test]
+fn children_are_released_with_their_objects_as_the_guide_says() {
+    let files = ["near", "far"].map(|it| (format!("{it}/all.yaml"), config_map("default", it, 1)));
+    let argo = Argo::with(&files.each_ref().map(|(path, text)| (path.as_str(), text.clone())));
+    let children =
+        argo.application("near", "near", "in-cluster") + &argo.application("far", "far", "member2");
+    argo.repository.commit(&[("apps/all.yaml", children)]);
+    argo.hub
+        .apply(argo.application("root", "apps", "in-cluster").replace(CASCADE, "finalizers: []"));
+    argo.shows("near.member1", "Synced");
+    argo.shows("far", "Synced");
+    let uids = || [argo.uid("member1", "configmap near"), argo.uid("member2", "configmap far")];
+    let before = uids();
+    argo.hub.delete("application root -n argocd");
+    argo.rig.pass_seconds(60);
+    for child in ["near.member1", "far"] {
+        let object = format!("kustomization {child} -n argocd");
+        argo.hub.patch(&object, r#"{"spec": {"suspend": true}}"#);
+        argo.hub.delete(&object);
+    }
+    argo.rig.pass_seconds(300);
+    assert_eq!(argo.hub.get("kustomizations -n argocd -o name"), "");
+    assert_eq!(uids(), before);
 }

@@ -252,7 +252,8 @@ fn mark_of_a_takeover_skips_the_hooks_only_while_the_objects_exist() {
     assert_eq!(app.watch(40), "+migrate:1 -migrate:1 web:1");
     let hub = app.shop.hub.clone();
     let parent = hub.find(&KUSTOMIZATION.key("kogge-system", "app")).unwrap();
-    let mark = adoption::mark(&Definition::of(&parent).unwrap().spec, &app.status("sync.revision"));
+    let spec = Definition::of(&parent).unwrap().spec;
+    let mark = adoption::Mark::of(&spec, &app.status("sync.revision"), [].into_iter()).entry();
     hub.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"app.member1": mark},
         "metadata": {"namespace": "kogge-system", "name": adoption::LIST}}));
     for (policy, want) in [("Orphan", ""), ("Delete", "+migrate:1 -migrate:1 web:1")] {

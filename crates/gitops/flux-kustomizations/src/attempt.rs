@@ -203,8 +203,11 @@ impl KustomizationController {
             let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
             return Ok(partly(kustomization, done, attempt));
         }
-        let is_open =
-            pruned.waits_for.is_some() || pruned.held.is_some() || pruned.forbidden.is_some();
+        let is_open = pruned.waits_for.is_some()
+            || pruned.held.is_some()
+            || pruned.forbidden.is_some()
+            || pruned.postponed.is_some();
+        let approval = pruned.approval();
         if !is_open {
             self.hub.removals.reset_clock(applier.me);
         }
@@ -215,17 +218,16 @@ impl KustomizationController {
         let prune_wait = waits
             .or(held.map(|it| Condition::new(condition::PRUNED, false, condition::PRUNE_HELD, it)))
             .or_else(|| removal::last::condition(&pruned.needed));
-        let attempt = match (pruned.forbidden, pruned.held) {
-            (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
-            (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
-            (None, None) => {
-                self.await_health(applier, kustomization, revision, done, rules).await?
-            }
+        let attempt = match (pruned.forbidden, pruned.held, pruned.postponed) {
+            (Some(message), ..) => Attempt::failed(revision, PRUNE_FAILED, message),
+            (_, Some(message), _) => Attempt::failed(revision, condition::PRUNE_HELD, message),
+            (.., Some(postponed)) => postponed.attempt(revision),
+            _ => self.await_health(applier, kustomization, revision, done, rules).await?,
         };
         Ok(Attempt {
             inventory: Some(pruned.keep),
             overlap: done.overlap.clone(),
-            used_approval: pruned.used_approval,
+            approval,
             applied: Some(record),
             open_request: is_open.then(|| applier.request.clone()),
             prune_wait,

@@ -22,6 +22,7 @@ use kogge_owners::tenancy;
 
 use super::{
     history::{self, Details},
+    prune::Approval,
     spec::unsupported,
 };
 
@@ -48,8 +49,7 @@ pub(super) struct Attempt {
     pub recheck: Option<Duration>,
     /// The objects that the Kustomization owns after the attempt. `None` if they did not change.
     pub inventory: Option<Vec<InventoryEntry>>,
-    /// Deletions were approved, and the approval must be removed.
-    pub used_approval: bool,
+    pub approval: Approval,
     /// The new `status.clusterLabels`.
     pub cluster_labels: Option<ClusterLabels>,
     /// The new `status.applied`, if all objects are applied.
@@ -133,7 +133,7 @@ impl Attempt {
             outcome,
             recheck: None,
             inventory: None,
-            used_approval: false,
+            approval: Approval::Stays,
             applied: None,
             open_request: None,
             cluster_labels: None,

@@ -161,9 +161,16 @@ impl KustomizationController {
         let is_patient = is_instance
             && !owner.is_approved()
             && !to.gives_up(&kustomization.metadata, false).await;
+        if is_patient {
+            applier.postpone_lower_waves(&mut plan, entries(kustomization));
+        }
         let first = if is_patient { postpone(to, kustomization, &mut plan) } else { None };
         let revision = &kustomization.status.last_applied_revision;
         self.prune(applier, &admitted, &mut plan, object, revision).await?;
+        if let Some(postponed) = &plan.postponed {
+            self.report_attempt(me, kustomization, object, &postponed.attempt(""), request).await?;
+            return Ok(Some(syncing::Postponed::PAUSE));
+        }
         if let Some(child) = first {
             return Err(removal::wait(me, &format!("for the removal of {}", named(&child))).into());
         }

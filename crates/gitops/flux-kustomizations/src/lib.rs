@@ -72,7 +72,7 @@ use kogge_flux_removal::{self as removal, labels, request};
 use kogge_flux_sources::source;
 use kogge_model::{
     ObjectKey, locks,
-    well_known::{self, FLUX_FINALIZER},
+    well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
 };
 use kogge_owners::{
     ignore::IgnoreRules, lineage::kustomization_of as owner, owner::Owner, tenancy,
@@ -86,6 +86,7 @@ use self::{
     decide::{Attempt, requeue_after},
     inventory::entries,
     memory::Memory,
+    prune::Approval,
     sandbox::Setting,
     triggers::Triggers,
 };
@@ -199,12 +200,7 @@ impl KustomizationController {
         self.report_attempt(key, kustomization, owner, &attempt, &id).await?;
         self.hub.restored.record_run(key, attempt.outcome.obstacle());
         self.hub.creations.release(key);
-        if attempt.used_approval {
-            self.remove_approval(key, well_known::APPROVE_DELETIONS).await?;
-        }
-        if syncing::has_spent_approval(kustomization, &attempt) {
-            self.remove_approval(key, APPROVE_SYNC).await?;
-        }
+        self.spend_approvals(key, kustomization, &attempt).await?;
         let again =
             caveats::next_run(&attempt.caveats, requeue_after(&kustomization.spec, &attempt));
         let again = prune_pause.map_or(again, |pause| again.min(pause));
@@ -253,11 +249,31 @@ impl KustomizationController {
         }
     }
 
-    /// Removes an approval, which was for the present change and not for later ones.
-    async fn remove_approval(&self, key: &ObjectKey, annotation: &str) -> Result<(), Error> {
+    /// An approval was for the present change, and not for later ones.
+    async fn spend_approvals(
+        &self,
+        key: &ObjectKey,
+        kustomization: &Kustomization,
+        attempt: &Attempt,
+    ) -> Result<(), Error> {
+        let mut changes = BTreeMap::new();
+        let given = kustomization.metadata.annotations.get(APPROVE_DELETIONS);
+        match &attempt.approval {
+            Approval::IsRemoved => drop(changes.insert(APPROVE_DELETIONS, None)),
+            Approval::IsNarrowed(value) if given != Some(value) => {
+                changes.insert(APPROVE_DELETIONS, Some(value));
+            }
+            Approval::IsNarrowed(_) | Approval::Stays => {}
+        }
+        if syncing::has_spent_approval(kustomization, attempt) {
+            changes.insert(APPROVE_SYNC, None);
+        }
+        if changes.is_empty() {
+            return Ok(());
+        }
         let resource = KUSTOMIZATION.resource();
-        let gone = json!({"metadata": {"annotations": {annotation: null}}});
-        let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
+        let patch = json!({"metadata": {"annotations": changes}});
+        let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch);
         merged.await.map(|_| ())
     }
 }

@@ -14,7 +14,10 @@ use kogge_sync::{
     removal::Doubt,
 };
 
-use super::inventory::{entries, key};
+use super::{
+    inventory::{entries, key},
+    syncing::Postponed,
+};
 
 /// Other owners that have the objects that left a Kustomization.
 #[derive(Debug, Default)]
@@ -66,7 +69,8 @@ pub(super) struct Pruned {
     /// The owner that some objects wait for.
     pub waits_for: Option<ObjectKey>,
     pub waiting: Vec<InventoryEntry>,
-    /// A user has ended that wait, and the deletions are held for another reason.
+    pub postponed: Option<Postponed>,
+    /// A user has ended the wait for another owner, and the deletions are held for another reason.
     pub skips_wait: bool,
     /// The approval is removed even if nothing was held. Otherwise it would permit a later deletion
     /// that nobody has seen.
@@ -154,6 +158,26 @@ fn is_approved(kustomization: &Kustomization, plan: &Pruned) -> bool {
 /// The value of the annotation that approves the deletion of exactly these sorted ids.
 pub(super) fn approval_of(ids: &[String]) -> String {
     format!("only-{}", &kogge_sync::canonical::hash(ids.join("\n").as_bytes())[..16])
+}
+
+/// The fate of the annotation that approves deletions.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) enum Approval {
+    #[default]
+    Stays,
+    IsRemoved,
+    /// It gets this value, which covers only the deletions that are still to come.
+    IsNarrowed(String),
+}
+
+impl Pruned {
+    pub fn approval(&self) -> Approval {
+        match &self.postponed {
+            _ if !self.used_approval => Approval::Stays,
+            Some(it) => Approval::IsNarrowed(approval_of(&Vec::from_iter(ids(&it.entries)))),
+            None => Approval::IsRemoved,
+        }
+    }
 }
 
 /// Keeps everything, since the ServiceAccount lacks a right.

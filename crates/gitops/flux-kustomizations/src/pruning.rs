@@ -115,6 +115,7 @@ impl KustomizationController {
         keep_used_namespaces(&applier.to, &mut steps).await;
         let mut plan = prune::plan(kustomization, rendered, steps);
         applier.spare_needed(&mut plan);
+        applier.skip_ending(&mut plan);
         plan.unasked = plan.unasked.take().or_else(|| applier.unconfirmed(&plan, "Prune"));
         let mut deletion = Deletion {
             content: defined_content(&applier.to, &plan.delete).await,
@@ -126,15 +127,15 @@ impl KustomizationController {
         }
         // The user has seen only the wait, so the other guards ask again.
         let deletion = Deletion { is_approved: deletion.is_approved && !ends_wait, ..deletion };
-        let plan = match applier.to.hold(deletion) {
+        let mut plan = match applier.to.hold(deletion) {
             Some(wait) => prune::hold(Pruned { skips_wait, ..plan }, wait.message()),
             None => plan,
         };
-        let missing = applier.cannot_prune(&plan).await?;
-        Ok(match missing {
-            Some(missing) => prune::forbid(plan, missing),
-            None => plan,
-        })
+        if let Some(missing) = applier.cannot_prune(&plan).await? {
+            return Ok(prune::forbid(plan, missing));
+        }
+        applier.postpone_lower_waves(&mut plan, &departed);
+        Ok(plan)
     }
 
     /// Returns the fate of each of these objects that is still the Kustomization's own.

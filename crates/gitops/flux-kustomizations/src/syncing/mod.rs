@@ -5,13 +5,14 @@
 //!
 //! Reading order: this file follows the planner, `step` makes one step, and `hooks` runs the hooks of a
 //! step. `result` writes the result of an attempt, and `deletion` has the hooks and guards of a deletion.
-//! `adoption` replaces the first sync after a takeover from Argo CD.
+//! `waves` orders all removals, and `adoption` replaces the first sync after a takeover from Argo CD.
 
 mod adoption;
 mod deletion;
 mod hooks;
 mod result;
 mod step;
+mod waves;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -31,6 +32,7 @@ use serde_json::{Value, json};
 
 pub(super) use self::deletion::{options_of, with_hook_objects};
 use self::hooks::Hooks;
+pub(super) use self::waves::Postponed;
 use super::{
     KustomizationController,
     apply::{Applier, Refused, Rules, Scope},

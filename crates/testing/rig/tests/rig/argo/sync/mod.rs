@@ -3,6 +3,7 @@
 mod hooks;
 mod manual;
 mod options;
+mod removal;
 mod stages;
 
 use std::collections::BTreeSet;

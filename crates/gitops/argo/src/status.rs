@@ -1,12 +1,18 @@
 //! The status of an Application, in Argo CD's fields, from that of its instance.
 
 use kogge_api::{
-    Condition, condition, find_condition,
+    Condition,
+    argo::{APPLICATION, APPLICATION_SET},
+    condition, find_condition,
     flux::{InventoryEntry, Kustomization, KustomizationStatus, LiveHealth, SyncStatus},
+    kind::{GIT_REPOSITORY, KUSTOMIZATION},
     reason,
 };
+use kogge_model::{ObjectKey, json::text};
 use kogge_sync::inventory::Id;
 use serde_json::{Value, json};
+
+use crate::{set::convert::set_name, sources};
 
 /// The type of the condition about a source or a render that fails.
 pub const NOT_COMPARED: &str = "ComparisonError";
@@ -32,7 +38,12 @@ pub fn is_stopped(status: &Value) -> bool {
 }
 
 /// `owner` is the only instance, or else the parent. `is_current`: it has the Application's present spec.
-pub fn of(owner: &Kustomization, is_current: bool) -> Value {
+/// `runs_application` answers for a Kustomization among its objects.
+pub fn of(
+    owner: &Kustomization,
+    is_current: bool,
+    runs_application: &dyn Fn(&ObjectKey) -> bool,
+) -> Value {
     let status = &owner.status;
     let ready = find_condition(&status.conditions, condition::READY);
     let is_current = is_current && status.observed_generation == owner.metadata.generation;
@@ -44,9 +55,14 @@ pub fn of(owner: &Kustomization, is_current: bool) -> Value {
         several => result["sync"]["revisions"] = json!(several),
     }
     let entries = status.inventory.iter().flat_map(|it| &it.entries);
-    result["resources"] = entries.filter_map(|it| resource(status, it, sync)).collect();
-    if let Some(problem) = ready.filter(|it| !it.is_true() && it.reason != reason::PROGRESSING) {
+    let resources = entries.filter_map(|it| resource(status, it, sync));
+    result["resources"] = resources.filter_map(|it| as_in_git(it, runs_application)).collect();
+    let is_deleted = owner.metadata.deletion_timestamp.is_some();
+    let failure = ready.filter(|it| is_deleted || it.reason != reason::PROGRESSING);
+    let prune = find_condition(&status.conditions, condition::PRUNED);
+    if let Some(problem) = failure.into_iter().chain(prune).find(|it| !it.is_true()) {
         let kind = match problem.reason.as_str() {
+            reason::PROGRESSING | reason::REMOVAL_WAITS => "SyncWarning",
             why if reason::is_wait(why) => "SyncWarning",
             why if UNCOMPARED.contains(&why) => NOT_COMPARED,
             _ => "SyncError",
@@ -122,6 +138,26 @@ fn resource(status: &KustomizationStatus, entry: &InventoryEntry, whole: &str) -
     if let Some(live) = status.workloads.iter().find(|it| it.id == entry.id) {
         resource["health"] = with_message(live.health, &live.message);
     }
+    Some(resource)
+}
+
+/// Gives the Kustomization of a child its own kind. `None` for a source that the hub has added.
+fn as_in_git(mut resource: Value, runs_application: &dyn Fn(&ObjectKey) -> bool) -> Option<Value> {
+    let [group, kind, namespace, name] =
+        ["group", "kind", "namespace", "name"].map(|it| text(&resource[it]));
+    let key = ObjectKey::new(group, kind, namespace, name);
+    if key.group == GIT_REPOSITORY.group && key.name.starts_with(sources::PREFIX) {
+        return None;
+    }
+    let (kind, name) = match set_name(&key.name) {
+        _ if !KUSTOMIZATION.matches(&key) => return Some(resource),
+        _ if runs_application(&key) => (APPLICATION, key.name.as_str()),
+        Some(name) => (APPLICATION_SET, name),
+        None => return Some(resource),
+    };
+    let own =
+        json!({"group": kind.group, "version": kind.version, "kind": kind.name, "name": name});
+    json_patch::merge(&mut resource, &own);
     Some(resource)
 }
 

@@ -249,10 +249,10 @@ impl Search<'_> {
     fn is_near(&self, other: &Owner) -> bool {
         let namespaces = |owner: &Owner| {
             let listed = owner.objects().filter(|key| !is_kogges(key)).map(|key| key.namespace);
-            let target = owner.target_namespace().map(str::to_owned);
+            let target = usual_namespace(owner).map(str::to_owned);
             listed.filter(|name| !name.is_empty()).chain(target).collect::<BTreeSet<_>>()
         };
-        other.target_namespace().is_none()
+        usual_namespace(other).is_none()
             || other.objects().any(|key| is_owner(&key))
             || !namespaces(other).is_disjoint(&namespaces(self.owner))
     }
@@ -377,6 +377,12 @@ fn progress(other: &Owner, since: Timestamp, is_behind: bool) -> Progress {
     } else {
         Progress::Unchanged
     }
+}
+
+/// The destination of an Application is only a default. Data stays all the same if it may have moved elsewhere.
+fn usual_namespace(owner: &Owner) -> Option<&str> {
+    let destination = &owner.stored["spec"]["application"]["spec"]["destination"];
+    owner.target_namespace().or(destination["namespace"].as_str())
 }
 
 fn without_objects(key: ObjectKey, progress: Progress, wait: Wait) -> OtherOwner {

@@ -40,6 +40,8 @@ const MANAGER: &str = "kogge-applications";
 const ARRIVAL: Duration = Duration::from_secs(30);
 /// A change of a rule of admission triggers nothing, so a refused write is repeated.
 const RETRY: Duration = Duration::from_secs(30);
+/// A text that only the Kustomization of an Application has.
+const RUNS_ONE: &str = r#""application":{"#;
 const SOON: Duration = Duration::from_secs(1);
 
 pub struct ApplicationController(pub Shared);
@@ -104,11 +106,8 @@ impl ApplicationController {
         if let Some(stored) = stored {
             return self.delete(&stored, has(convert::FINALIZER)).await;
         }
-        if let Some(instance) =
-            lineage::instances(&hub.cache, &KUSTOMIZATION.key(namespace, name)).first()
-        {
-            let status = status_of(&hub.cache, instance);
-            return self.report(application, status).await.map(|()| None);
+        if self.report_removal(application.clone()).await?.is_none() {
+            return Ok(None);
         }
         let others = finalizers.iter().filter(|it| !it.as_str().is_some_and(convert::is_argos));
         let others: Vec<_> = others.collect();
@@ -118,6 +117,17 @@ impl ApplicationController {
             hub.client.merge(&APPLICATION.resource(), namespace, name, None, &patch).await?;
         }
         Ok(None)
+    }
+
+    /// An instance outlives its parent while it removes its objects, and the Application shows that.
+    /// Returns the Application once no instance is left.
+    async fn report_removal(&self, application: Value) -> Result<Option<Value>, Error> {
+        let ObjectKey { namespace, name, .. } = &ObjectKey::of(&application);
+        let cache = &self.0.cache;
+        match lineage::instances(cache, &KUSTOMIZATION.key(namespace, name)).first() {
+            Some(one) => self.report(application, status_of(cache, one)).await.map(|()| None),
+            None => Ok(Some(application)),
+        }
     }
 
     async fn delete(&self, kustomization: &Value, cascades: bool) -> Result<Requeue, Error> {
@@ -183,7 +193,8 @@ fn status_of(cache: &Cache, kustomization: &Value) -> Value {
     }
     let is_observed =
         kustomization["status"]["observedGeneration"] == kustomization["metadata"]["generation"];
-    status::of(&owner, is_observed)
+    let runs_application = |key: &ObjectKey| cache.get(key).is_some_and(|it| it.mentions(RUNS_ONE));
+    status::of(&owner, is_observed, &runs_application)
 }
 
 /// The message of the first source that is not ready. A chart's repository comes before the chart.
@@ -303,7 +314,10 @@ impl Controller for ApplicationController {
             }
             (Some(stored), _) if is_younger(hub, &stored, ARRIVAL) => Ok(Some(ARRIVAL)),
             (Some(stored), _) => self.delete(&stored, false).await,
-            (None, Some(mirror)) => remove(hub, &mirror).await.map(|()| None),
+            (None, Some(mirror)) => match self.report_removal(mirror).await? {
+                Some(mirror) => remove(hub, &mirror).await.map(|()| None),
+                None => Ok(None),
+            },
             (None, None) => Ok(None),
         }
     }

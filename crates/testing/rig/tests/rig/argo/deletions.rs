@@ -110,3 +110,41 @@ fn children_are_released_with_their_objects_as_the_guide_says() {
     assert_eq!(argo.hub.get("kustomizations -n argocd -o name"), "");
     assert_eq!(uids(), before);
 }
+
+#[test]
+fn application_that_has_left_git_shows_why_its_objects_stay() {
+    let [shop, blog] = ["shop", "blog"].map(|it| config_map("default", it, 1));
+    let argo = Argo::with(&[("apps/shop/all.yaml", shop), ("apps/blog/all.yaml", blog)]);
+    argo.hub.apply(argo.set_of_directories(""));
+    argo.shows("shop", "Synced");
+    argo.hub.apply(argo.application("broken", "nowhere", "member2"));
+    argo.commit(&[("apps/shop/all.yaml", String::new())]);
+    argo.shows("shop", "waits until Kustomization argocd/broken.member2 has run");
+    argo.rig.pass_seconds(600);
+    argo.hub.lacks("application shop -n argocd");
+    argo.rig.cluster("member2").lacks("configmap shop");
+}
+
+#[test]
+fn parent_lists_its_children_by_their_own_kinds() {
+    let argo = Argo::with(&[("apps/shop/all.yaml", config_map("default", "shop", 1))]);
+    let near = argo.application("near", "near", "in-cluster");
+    let files = [("root/all.yaml", near + &argo.set_of_directories(""))];
+    argo.repository.commit(&files);
+    argo.hub.apply(argo.application("root", "root", "in-cluster"));
+    let list = "get application root -n argocd -o jsonpath={.status.resources[*].kind}";
+    argo.hub.wait_for(list, "has both", |it| it == "ApplicationSet Application");
+}
+
+#[test]
+fn broken_application_of_another_namespace_delays_no_removal_and_loses_no_data() {
+    let argo = shop(&config_map("default", "stays", 1));
+    let uid = argo.uid("member2", "pvc data");
+    let broken = argo.application("broken", "nowhere", "member2");
+    argo.hub.apply(broken.replace("namespace: default", "namespace: other"));
+    argo.shows("broken", "nowhere");
+    argo.commit(&[("shop/all.yaml", config_map("default", "stays", 1))]);
+    argo.rig.cluster("member2").lacks("configmap shop");
+    argo.rig.pass_seconds(700);
+    assert_eq!(argo.uid("member2", "pvc data"), uid);
+}

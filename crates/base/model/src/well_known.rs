@@ -28,6 +28,9 @@ pub const APPROVE_FAILOVER: &str = "kogge.dev/approve-failover";
 pub const PRESERVE_ON_DELETION: &str = "kogge.dev/preserve-on-deletion";
 /// Turns off an object that an earlier release stored without acting on it. Its value is the reason.
 pub const INACTIVE: &str = "kogge.dev/inactive";
+/// With `files` on a HelmChart with `reconcileStrategy: Revision`, its version has a digest of the chart in
+/// place of the commit.
+pub const VERSION_FROM: &str = "kogge.dev/version-from";
 /// The label with the name of the tool from which `kogge adopt` has taken an object.
 pub const ADOPTED_FROM: &str = "kogge.dev/adopted-from";
 /// Keeps a Pod, a Namespace or an object of RBAC from being placed. Its value is the reason.

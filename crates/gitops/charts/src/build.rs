@@ -82,6 +82,22 @@ impl Request {
         Ok(Some(Built::package(chart, version, values)))
     }
 
+    /// Like [`Self::package`], but a digest of the chart and its values takes the place of the commit.
+    pub fn package_by_content(mut self, source: &Source<'_>) -> Result<Option<Built>> {
+        let known = self.known.take();
+        let request = Self { commit: Some("0".to_owned()), generation: 0, ..self };
+        let Some(built) = request.package(source)? else { return Ok(None) };
+        let digest = kogge_fetch::digest(&built.archive);
+        let short: String = digest.trim_start_matches("sha256:").chars().take(12).collect();
+        let version = format!("{}+{short}", built.version.split('+').next().unwrap_or_default());
+        if known == Some((built.name.clone(), version.clone())) {
+            return Ok(None);
+        }
+        let mut chart = Chart::from_archive(built.archive.as_slice())?;
+        chart.set_version(&version);
+        Ok(Some(Built { version, archive: chart.to_archive(), ..built }))
+    }
+
     /// `values.yaml` alone changes nothing.
     fn effective_values_files(&self) -> &[String] {
         match self.values_files.as_slice() {

@@ -26,7 +26,7 @@ use kogge_flux_core::{
     },
     rules::ownership::named,
 };
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::VERSION_FROM};
 use kogge_owners::kinds;
 use serde_json::{Value, json};
 
@@ -326,11 +326,17 @@ impl Charts {
         let root = snapshot.tree(&self.git, "").map_err(unavailable)?;
         let revision = snapshot.artifact.revision;
         let commit = revision.rsplit(':').next().filter(|_| follows_commits).map(str::to_owned);
-        let built = Request { commit, ..request }.package(&Source {
+        let files = Source {
             root: &root,
             ignore: snapshot.ignore.as_deref(),
             repository: &|url| self.repository_at(source, url, &|_| true),
-        });
+        };
+        let built =
+            if follows_commits && object::annotation(&chart.value, VERSION_FROM) == Some("files") {
+                request.package_by_content(&files)
+            } else {
+                Request { commit, ..request }.package(&files)
+            };
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_argo::set::values::flatten;
+use kogge_gotemplate::normalize;
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
@@ -102,7 +103,7 @@ pub fn convert(
     input: &Input,
 ) -> Result<(App, BTreeSet<String>), String> {
     let mut spec = Fields::new("spec", application.object["spec"].clone());
-    let name = sanitized(object::name(&application.object));
+    let name = normalize(object::name(&application.object));
     if name.is_empty() {
         return Err("metadata.name: it is empty".to_owned());
     }
@@ -196,7 +197,7 @@ pub fn fleet_name(
         let hint = format!("the cluster's name is unknown; add --cluster {server}=NAME");
         return Err(spec.about("destination.server", &hint));
     }
-    let new = sanitized(name).replace('.', "-");
+    let new = normalize(name).replace('.', "-");
     if new != name || name == IN_CLUSTER_NAME {
         spec.note("destination", &format!("is the cluster {new}; see --cluster {name}=NAME"));
     }
@@ -264,11 +265,4 @@ pub fn annotation_notes(object: &Value) -> impl Iterator<Item = String> {
     let names = flatten(&object["metadata"]["annotations"], false).into_iter().map(|it| it.0);
     let names = names.filter(|it| it.contains("argoproj.io/") && !it.ends_with("/tracking-id"));
     names.map(|it| format!("metadata.annotations.{it}: not carried over"))
-}
-
-/// Returns a DNS name, as Argo CD's function `normalize` does.
-pub fn sanitized(name: &str) -> String {
-    let name =
-        name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
-    name[..name.len().min(253)].trim_matches(['-', '.']).to_owned()
 }

@@ -1,7 +1,10 @@
 //! Converts a source with a chart to a HelmRelease.
 
 use kogge_argo::set::values::merge;
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    well_known::VERSION_FROM,
+    yaml::{self, Reading},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -68,14 +71,13 @@ fn chart(source: &mut Fields, origin: &Origin<'_>, app: &Context<'_>) -> Part {
         let layer = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
         part.source.spec["layerSelector"] = json!({"mediaType": layer, "operation": "copy"});
     } else {
-        // Argo CD deploys each commit, also if the chart keeps its version.
+        // Argo CD deploys each change, also if the chart keeps its version.
         let path = format!("./{}", origin.path);
         part.spec["chart"]["spec"] = json!({"chart": path, "reconcileStrategy": "Revision"});
-        if part.source.spec["ref"]["branch"].is_string() {
-            let note = "each commit to the branch upgrades this chart and can restart its pods; \
-                        see reconcileStrategy";
-            source.note("path", note);
-        }
+        part.spec["chart"]["metadata"] = json!({"annotations": {VERSION_FROM: "files"}});
+        let note = "the chart's version gets a digest of its files, which restarts pods that have \
+                    the version in a label";
+        source.note("path", note);
         part.search = origin.has("Chart.yaml").then(|| charts::search_checkout(origin));
     }
     part

@@ -7,11 +7,12 @@ use kogge_api::{
     placing::{owner_selector, policy},
 };
 use kogge_argo::set::values::merge;
+use kogge_gotemplate::normalize;
 use kogge_model::{Labels, Selector, object::text};
 use serde_json::{Value, json};
 
 use super::{
-    app::{App, Clusters, Override, Part, is_clusters_own, sanitized},
+    app::{App, Clusters, Override, Part, is_clusters_own},
     fields::{is_set, put},
     input::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, Input, SECRET_TYPE},
     source::Source,
@@ -220,7 +221,7 @@ impl<'a> Output<'a> {
 
     /// Adds a number to a name that is taken.
     fn unique(&mut self, kind: &'static str, wanted: &str) -> String {
-        let wanted = sanitized(&sanitized(wanted).chars().take(LONGEST_NAME).collect::<String>());
+        let wanted = normalize(&normalize(wanted).chars().take(LONGEST_NAME).collect::<String>());
         let mut name = wanted.clone();
         let mut number = 1;
         while self.names.contains(&(kind, name.clone())) {

@@ -118,12 +118,12 @@ spec:
     HelmRepository charts {interval:3m,type:oci,url:oci://registry.example.com/charts}
     HelmRelease cache {chart:{spec:{chart:redis,sourceRef:{kind:HelmRepository,name:charts},valuesFiles:[values.yaml,small.yaml],version:18.x}},driftDetection:{mode:enabled},install:{crds:CreateReplace,strategy:{name:RetryOnFailure}},interval:3m,releaseName:cache,storageNamespace:cache,targetNamespace:cache,upgrade:{crds:CreateReplace,strategy:{name:RetryOnFailure}},values:{a:file,b:object,c:3}}
     GitRepository shop {interval:3m,ref:{branch:main},url:https://git.example.com/shop.git}
-    HelmRelease web {chart:{spec:{chart:./chart,reconcileStrategy:Revision,sourceRef:{kind:GitRepository,name:shop}}},driftDetection:{mode:enabled},install:{crds:CreateReplace,strategy:{name:RetryOnFailure}},interval:3m,releaseName:web,storageNamespace:web,suspend:true,targetNamespace:web,upgrade:{crds:CreateReplace,strategy:{name:RetryOnFailure}}}
+    HelmRelease web {chart:{metadata:{annotations:{kogge.dev/version-from:files}},spec:{chart:./chart,reconcileStrategy:Revision,sourceRef:{kind:GitRepository,name:shop}}},driftDetection:{mode:enabled},install:{crds:CreateReplace,strategy:{name:RetryOnFailure}},interval:3m,releaseName:web,storageNamespace:web,suspend:true,targetNamespace:web,upgrade:{crds:CreateReplace,strategy:{name:RetryOnFailure}}}
     Application cache:
       its chart was not searched for system objects, which templates would lack; add --chart-instances (downloads are off)
       spec.sources[0].helm.valueFiles: files of other sources are copied, so later commits have no effect
     Application web:
-      spec.source.path: each commit to the branch upgrades this chart and can restart its pods; see reconcileStrategy
+      spec.source.path: the chart's version gets a digest of its files, which restarts pods that have the version in a label
       spec.source.targetRevision: HEAD becomes main; see --default-branch
       spec.syncPolicy.automated.prune: is off, but a Helm upgrade always prunes
       web is suspended: Argo CD syncs it only by hand

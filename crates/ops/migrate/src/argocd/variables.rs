@@ -6,13 +6,11 @@
 use std::{collections::BTreeSet, fmt::Write as _};
 
 use kogge_api::policy::{ClusterVariable, VARIABLE_PREFIX};
+use kogge_gotemplate::normalize;
 use kogge_model::object;
 use serde_json::Value;
 
-use super::{
-    app::{App, sanitized},
-    input::Input,
-};
+use super::{app::App, input::Input};
 use crate::parent::NAME_VARIABLE;
 
 const START: &str = "kogge0variable0";
@@ -83,7 +81,7 @@ pub fn restore(mut app: App, set: &str) -> Result<App, String> {
     if let Value::Object(labels) = &mut app.labels {
         labels.retain(|key, value| !is_in(&format!("{key}{value}")));
     }
-    let name = sanitized(&replace_words(&app.name, |_| Some(String::new())).replace("--", "-"));
+    let name = normalize(&replace_words(&app.name, |_| Some(String::new())).replace("--", "-"));
     app.name = if name.is_empty() { set.to_owned() } else { name };
     Ok(app)
 }

@@ -8,6 +8,7 @@ mod argo;
 mod bootstrap;
 mod both_ways;
 mod capacity;
+mod chart_versions;
 mod cluster_sets;
 mod control_planes;
 mod dns;

@@ -5,6 +5,7 @@ use kogge_argo::set::{
     template::Style,
     values::{flat, merge},
 };
+use kogge_gotemplate::normalize;
 use kogge_model::{
     Selector, labels_of,
     yaml::{self, Reading},
@@ -13,7 +14,6 @@ use serde_json::{Value, json};
 
 use super::git;
 use crate::argocd::{
-    app::sanitized,
     fields::{Fields, is_set, scalar},
     input::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, Input, data},
 };
@@ -168,7 +168,7 @@ fn list(generator: &mut Fields) -> Result<Vec<Value>, String> {
 
 fn cluster(server: &str, name: &str, secret: &Value) -> Value {
     let map = |name: &str| json!(labels_of(&secret["metadata"][name]));
-    json!({"name": name, "nameNormalized": sanitized(name), "server": server,
+    json!({"name": name, "nameNormalized": normalize(name), "server": server,
         "project": data(secret, "project"),
         "metadata": {"labels": map("labels"), "annotations": map("annotations")}})
 }

@@ -11,6 +11,7 @@ mod stages;
 use std::collections::BTreeSet;
 
 use kogge_argo::set::{GENERATORS, template::Style, values::flatten, with_own_template};
+use kogge_gotemplate::normalize;
 use kogge_join::inventory::is_copied;
 use kogge_model::{
     Selector,
@@ -21,7 +22,7 @@ use serde_json::{Value, json};
 use self::generators::{ANY_CLUSTER, Generators, Params};
 pub use self::stages::{Rollout, Strategy};
 use super::{
-    app::{Application, annotation_notes, sanitized},
+    app::{Application, annotation_notes},
     fields::{Fields, is_set, scalar},
     input::Input,
     output::fleet_selector,
@@ -106,7 +107,7 @@ fn application(
             return Err(failed("it reads all parameters; name those that it needs".to_owned()));
         }
         let name = object::name(&object).replace(ANY_CLUSTER, "").replace("--", "-");
-        let name = Some(sanitized(&name)).filter(|it| !it.is_empty());
+        let name = Some(normalize(&name)).filter(|it| !it.is_empty());
         object["metadata"]["name"] = name.as_deref().unwrap_or(object::name(set)).into();
     }
     Ok(Application { object, selector: params.selector.clone(), is_staged })

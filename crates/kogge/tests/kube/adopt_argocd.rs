@@ -155,6 +155,13 @@ fn risks_change_nothing(world: &World) {
     let before = state();
     let plan = world.adopt("").ok();
     assert!(plan.contains("shop: takes over 4 objects without a change"), "{plan}");
+    world
+        .hub
+        .patch("cluster eu", json!({"spec": {"changes": {"freezes": [{"from": "2000-01-01"}]}}}));
+    let frozen = world.adopt("--yes");
+    assert!(frozen.out.contains("eu is frozen"), "{}", frozen.out);
+    frozen.fails("nothing was changed");
+    world.hub.patch("cluster eu", json!({"spec": {"changes": null}}));
     world.commit("shop/all.yaml", MODE, "");
     let refused = world.adopt("--yes");
     assert_eq!(refused.out.matches("restart Pod default/web-").count(), 3, "{}", refused.out);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kogge_api::{flux::INSTANCES, kind::POLICY};
 use kogge_client::{
     Apply, Client, DeleteOptions, Error, Fault,
-    command_error::{Context as _, Result, require},
+    command_error::{Context as _, Result, refuse, require},
 };
 use kogge_engine::{
     bindings::{hashed_key_for, template_of},
@@ -122,6 +122,14 @@ pub async fn write(
         }
     }
     Ok(refused)
+}
+
+/// Like [`write`], but the first refusal is an error.
+pub async fn write_all(hub: &Client, items: &[Item]) -> Result<()> {
+    match write(hub, items, false).await?.first_key_value() {
+        Some((key, why)) => refuse(format!("the hub refuses {key}: {why}")),
+        None => Ok(()),
+    }
 }
 
 /// Like [`write`], and places the objects. As on a hub, workloads are placed before a quota arrives.

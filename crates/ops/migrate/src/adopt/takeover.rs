@@ -112,9 +112,7 @@ impl Takeover {
         for cluster in &plan.clusters {
             handover::apply(plan.tool, &cluster.client, &plan.steps[&cluster.name]).await?;
         }
-        if let Some((key, why)) = copy::write(hub, &plan.items, false).await?.first_key_value() {
-            return refuse(format!("the hub refuses {key}: {why}"));
-        }
+        copy::write_all(hub, &plan.items).await?;
         Ok(HandedOver { plan, start })
     }
 

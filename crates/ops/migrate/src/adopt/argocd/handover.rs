@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_api::{
     argo::APPLICATION,
+    condition,
     kind::{GIT_REPOSITORY, HELM_CHART, HELM_REPOSITORY, KUSTOMIZATION, OCI_REPOSITORY},
 };
 use kogge_argo::{adoption::LIST, sources::PREFIX};
@@ -24,7 +25,7 @@ use super::{
     plan::{Instance, Plan},
 };
 use crate::adopt::{
-    copy::{self, Item},
+    copy::{Item, write_all},
     requests::{all, find, merge, wait},
 };
 
@@ -37,23 +38,16 @@ pub async fn apply(request: &Request, plan: &Plan) -> Result<()> {
         kept.with_context(|| format!("could not keep Argo CD's marks on {cluster}"))?;
     }
     write_marks(request, plan).await?;
-    write(hub, &plan.settings).await?;
+    write_all(hub, &plan.settings).await?;
     fetch_sources(request).await?;
     for copy in &plan.replaced {
         release(hub, copy).await?;
     }
-    write(hub, &plan.roots).await?;
+    write_all(hub, &plan.roots).await?;
     for instance in plan.instances.iter().filter(|it| it.is_awaited) {
         await_adoption(hub, instance).await?;
     }
     Ok(())
-}
-
-async fn write(hub: &Client, items: &[Item]) -> Result<()> {
-    match copy::write(hub, items, false).await?.first_key_value() {
-        Some((key, why)) => refuse(format!("the hub refuses {key}: {why}")),
-        None => Ok(()),
-    }
 }
 
 fn key_of(instance: &Instance) -> ObjectKey {
@@ -71,7 +65,7 @@ async fn write_marks(request: &Request, plan: &Plan) -> Result<()> {
     let metadata =
         json!({"namespace": request.namespace, "name": LIST, "labels": {ADOPTED_FROM: "argocd"}});
     let list = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
-    write(&request.hub, &[Item::new(&list, None)]).await?;
+    write_all(&request.hub, &[Item::new(&list, None)]).await?;
     let mark = |it: &Instance| (it.start == Start::Adopts).then(|| it.mark.clone());
     let marks: BTreeMap<_, _> =
         plan.instances.iter().map(|it| (key_of(it).name, mark(it))).collect();
@@ -90,10 +84,15 @@ async fn fetch_sources(Request { hub, namespace, now, .. }: &Request) -> Result<
             object::name(it).starts_with(PREFIX) && it["status"]["artifact"].is_object()
         });
         all(sources.iter().map(|it| merge(hub, it, patch.clone()))).await?;
-        let is_fetched = |it: Value| it["status"]["lastHandledReconcileAt"] == time;
+        let is_handled = |it: Value| it["status"]["lastHandledReconcileAt"] == time;
         for source in &sources {
             let failure = format!("the hub has not fetched {}", ObjectKey::of(source));
-            wait(&failure, async || Ok(find(hub, source).await?.is_none_or(is_fetched))).await?;
+            wait(&failure, async || Ok(find(hub, source).await?.is_none_or(is_handled))).await?;
+            if let Some(failed) = find(hub, source).await?.filter(|it| !object::is_ready(it)) {
+                let ready = object::condition(&failed, condition::READY);
+                let cause = ready.map_or("", |it| object::text(it, "/message"));
+                return refuse(format!("{failure}: {cause}"));
+            }
         }
     }
     Ok(())

@@ -250,7 +250,9 @@ impl Plan {
     }
 
     async fn find_replaced(&mut self, hub: &Client, trials: &Trials) -> Result<()> {
+        // Only a takeover of single Applications makes copies that Git can replace.
         let children = trials.values().flatten().flat_map(|it| &it.children);
+        let children = children.filter(|it| APPLICATION.matches(&ObjectKey::of(it)));
         for stored in all(children.map(|it| find(hub, it))).await?.into_iter().flatten() {
             let key = ObjectKey::of(&stored);
             let is_root = self.roots.iter().any(|it| it.key == key);

@@ -29,6 +29,7 @@ impl Way {
                 step,
                 Step::Rejoin(_)
                     | Step::JoinReadOnly(_)
+                    | Step::AddArgoCd(_)
                     | Step::Restore
                     | Step::LoseControlPlaneForAWhile(_)
             )

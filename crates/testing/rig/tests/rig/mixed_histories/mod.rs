@@ -6,10 +6,11 @@
 //! place of the instances' directories. A failure prints its seed, and the fewest steps that still
 //! break the promise. A new feature is finished when it is a [`Step`].
 //!
-//! Reading order: this file, `steps`, `world` with `host`, `repository`, `guests`, `application`,
-//! `traffic`, `restores`, `promises` with `census` and `excuses`.
+//! Reading order: this file, `steps`, `world` with `host`, `repository`, `guests`, `argocd`,
+//! `application`, `traffic`, `restores`, `promises` with `census` and `excuses`.
 
 mod application;
+mod argocd;
 pub mod census;
 mod guests;
 pub mod host;
@@ -81,6 +82,10 @@ fn history(seed: u64, way: Way) -> History {
     let read_only = Step::JoinReadOnly(seed.is_multiple_of(2));
     if seed % 5 < 2 && way.can_play(read_only) {
         history.insert(1, (read_only, 0));
+    }
+    let argo_cd = Step::AddArgoCd(seed.is_multiple_of(2));
+    if seed % 7 == 3 && way.can_play(argo_cd) {
+        history.insert(0, (argo_cd, 12));
     }
     history
 }

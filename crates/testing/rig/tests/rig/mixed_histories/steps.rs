@@ -54,6 +54,9 @@ pub enum Step {
     ChooseInput(usize),
     /// Only a first step. With `true`, a database stays on the main cluster.
     AddApplication(bool),
+    /// Only a first step. From then on commits and renames change Applications of Argo CD too. With
+    /// `true`, an ApplicationSet generates them.
+    AddArgoCd(bool),
     AddFollower,
     SwapMainCluster,
     Rebalance,
@@ -70,8 +73,12 @@ pub enum Step {
 
 impl Step {
     /// The steps with which only the start of a history sets its scene.
-    pub const FIRST: [Self; 3] =
-        [Self::AddFailingCheck, Self::AddApplication(true), Self::AddTraffic(true)];
+    pub const FIRST: [Self; 4] = [
+        Self::AddFailingCheck,
+        Self::AddApplication(true),
+        Self::AddArgoCd(true),
+        Self::AddTraffic(true),
+    ];
 
     /// Each kind of step. Some come twice, since the others need them.
     pub fn all(index: usize, file: usize) -> [Self; 38] {

@@ -21,7 +21,7 @@ use kogge_rig::{
 use serde_json::{Value, json};
 
 use super::{
-    application, census, guests,
+    application, argocd, census, guests,
     host::{CLUSTERS, Host, READ_ONLY, Way},
     repository::{self, Content, Part, STORES, TRACKS},
     restores::Restored,
@@ -50,6 +50,7 @@ pub enum State {
     HasInputs,
     WrongInput(usize),
     HasApplication,
+    HasArgoCd,
     HasFollower,
     Swapped,
     HasTraffic,
@@ -159,8 +160,9 @@ impl World {
     }
 
     fn files(&self) -> Vec<(String, String)> {
-        self.content
-            .files(self.way, &self.repository.source("kogge-system", "apps", self.host.interval()))
+        let source = self.repository.source("kogge-system", "apps", self.host.interval());
+        let of_argo_cd = argocd::files(&self.content, &self.repository.url());
+        [self.content.files(self.way, &source), of_argo_cd].concat()
     }
 
     fn root_owner(&self) -> String {
@@ -243,6 +245,10 @@ impl World {
                 application::add(&self.host.hub(), has_database);
                 self.host.pass(6);
             }
+            Step::AddArgoCd(has_set) => {
+                self.states.push(State::HasArgoCd);
+                argocd::add(&self.host.hub(), &self.repository.url(), has_set);
+            }
             Step::AddFollower | Step::SwapMainCluster | Step::Rebalance | Step::RunIndexedJob
                 if !self.is(State::HasApplication) =>
             {
@@ -322,6 +328,9 @@ impl World {
         self.head = self.repository.propose(&self.files());
         let outcome = self.plan("--from next");
         self.repository.merge();
+        if self.is(State::HasArgoCd) {
+            argocd::announce(&self.host.hub(), &self.head);
+        }
         outcome
     }
 
@@ -587,6 +596,7 @@ impl World {
             | State::HasTenant
             | State::HasReadOnly
             | State::HasApplication
+            | State::HasArgoCd
             | State::HasFollower
             | State::Swapped
             | State::HasTraffic

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     mixed_histories::{
-        application, census, guests,
+        application, argocd, census, guests,
         host::CLUSTERS,
         repository::{INSTANCE_KIND, Part, TEMPLATE_KIND, TRACKS},
         world::{State, World},
@@ -69,6 +69,9 @@ fn wanted(world: &World, at: usize) -> Vec<Wanted> {
         for kind in ["PersistentVolumeClaim", "StatefulSet", TEMPLATE_KIND] {
             want(ARRIVES, &format!("{kind} store/scratch"), Some(0));
         }
+    }
+    if world.is(State::HasArgoCd) {
+        want(ARRIVES, argocd::SETTINGS, Some(content.version));
     }
     if !world.is(State::Deleted("tool")) {
         want(ARRIVES, TOOL, Some(0));
@@ -144,6 +147,8 @@ fn instance_fault(world: &World) -> Option<String> {
         + usize::from(world.is(State::HasTraffic));
     let owners = census::owners(&world.host.hub());
     let instances = owners.iter().filter(|it| object::name(it).contains(".member")).count();
-    (instances != 2 * (4 + apps + 2 * guests) || owners.iter().any(object::is_deleting))
-        .then(|| format!("the hub has {instances} instances"))
+    let of_argo_cd = if world.is(State::HasArgoCd) { argocd::INSTANCES } else { 0 };
+    (instances != 2 * (4 + apps + 2 * guests) + of_argo_cd
+        || owners.iter().any(object::is_deleting))
+    .then(|| format!("the hub has {instances} instances"))
 }

@@ -42,7 +42,11 @@ pub struct Module(tempfile::TempDir);
 
 impl Module {
     pub fn copy(name: &str, version: &str) -> anyhow::Result<Self> {
-        let source = files(name, version)?.join(".");
+        Self::copy_of(&files(name, version)?)
+    }
+
+    pub fn copy_of(folder: &Path) -> anyhow::Result<Self> {
+        let source = folder.join(".");
         let module = Self(tempfile::tempdir_in(kogge_testkit::cache::root())?);
         run::checked(run::command("cp", &["-R"]).arg(source).arg(module.0.path()))?;
         run::checked(run::command("chmod", &["-R", "u+w"]).arg(module.0.path()))?;

@@ -1,6 +1,7 @@
 //! `cargo xtask judge`: scenarios on the real thing that take too long for each change.
 
 mod alertmanager;
+mod argocd;
 mod clouds;
 mod cluster_api;
 mod conformance;
@@ -52,6 +53,12 @@ enum Judge {
     Gatekeeper,
     /// Flux's real kustomize-controller is Ready while pods crash, and kogge names the cause. Needs root and Go
     Flux,
+    /// The real Argo CD: the same syncs, renders and sets, and a takeover. Needs root, Go and micromamba
+    Argocd {
+        /// A checkout of Argo CD's repository, for the first run
+        #[arg(long, value_name = "DIR")]
+        source: Option<PathBuf>,
+    },
     /// The real Velero and MinIO: data returns after a deleted namespace and a lost cluster. Needs root and Go
     Volumes,
     /// The conformance suite of the Multi-Cluster Services API, and a loss without the hub. Needs root and Go
@@ -141,6 +148,10 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Judge::Flux => {
             tests.env("KOGGE_FLUX", flux::controller()?);
             "other_tools::"
+        }
+        Judge::Argocd { source } => {
+            tests.env("KOGGE_ARGOCD", argocd::programs(source.as_deref())?);
+            "argocd::"
         }
         Judge::Gatekeeper => {
             tests.env("KOGGE_GATEKEEPER", gatekeeper()?);

@@ -128,6 +128,15 @@ impl Fleet {
         Ok(symlink(binary.canonicalize()?, bin.join("kogge"))?)
     }
 
+    /// Runs the hub as a process of the site, and writes `fleet.yaml`.
+    #[cfg(feature = "judge")]
+    pub fn run_hub(&self, binary: &Path) -> Result<()> {
+        self.link_binary(binary)?;
+        self.hub("setsid -f kogge hub --data-dir hub </dev/null >hub.log 2>&1")?;
+        let export = "cp hub/kubeconfig fleet.yaml && kubectl get clusters";
+        wait("the hub answers", || self.hub(export)).map(drop)
+    }
+
     /// Installs the hub's chart on a cluster, and writes `fleet.yaml`.
     pub fn install_hub(&self, cluster: &str) -> Result<()> {
         self.install_hub_as(cluster, SINGLE_HUB, "")

@@ -7,6 +7,8 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod add_on;
+#[cfg(feature = "judge")]
+mod argocd;
 mod environments;
 mod fleet;
 #[cfg(feature = "judge")]

@@ -91,9 +91,7 @@ fn kogge_names_the_commit_and_the_crash_while_flux_is_ready() {
     let Some(mut fleet) = Fleet::start(&[Shape::new(CLUSTER, 1)]) else { return };
     fleet.step("Flux runs, and the cluster has joined read-only", |it| {
         start_flux(it, &folder)?;
-        it.link_binary(&binary)?;
-        it.hub("setsid -f kogge hub --data-dir hub </dev/null >hub.log 2>&1")?;
-        wait("the hub answers", || it.hub("cp hub/kubeconfig fleet.yaml && kubectl get clusters"))?;
+        it.run_hub(&binary)?;
         let own = it.kubeconfig(CLUSTER);
         it.hub(&format!(
             "kogge join {CLUSTER} --read-only --cluster-kubeconfig '{}'",

@@ -84,7 +84,7 @@ fn history(seed: u64, way: Way) -> History {
         history.insert(1, (read_only, 0));
     }
     let argo_cd = Step::AddArgoCd(seed.is_multiple_of(2));
-    if seed % 7 == 3 && way.can_play(argo_cd) {
+    if seed % 7 == 2 && way.can_play(argo_cd) {
         history.insert(0, (argo_cd, 12));
     }
     history
@@ -192,13 +192,13 @@ pub fn seeds(default: &str) -> Range<u64> {
 
 #[test]
 fn a_few_keep_the_promises() {
-    check_seeds(0..3, Way::Rig);
+    check_seeds(0..2, Way::Rig);
 }
 
 /// If a new kind of step changes these histories, choose other seeds that play each kind together.
 #[test]
 fn fixed_seeds_play_each_step_and_keep_the_promises() {
-    check_seeds([6, 7, 724, 890, 1859, 4716, 4857], Way::Rig).check_coverage();
+    check_seeds([2, 6, 7, 724, 890, 1859, 4716, 4857], Way::Rig).check_coverage();
 }
 
 /// This seed renames a release and its root, and moves a template's data, while a stage waits.

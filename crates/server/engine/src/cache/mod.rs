@@ -16,7 +16,7 @@ use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub use self::object::{Object, parsed_bytes};
+pub use self::object::{Object, parsed_bytes, parses};
 use self::{
     placed::{Placed, Placement},
     shelves::Shelves,
@@ -277,6 +277,20 @@ impl Cache {
                 .map(|(namespace, name, _)| ObjectKey::new(group, kind, namespace, name))
         });
         keys.collect()
+    }
+
+    /// The keys with this namespace and name, of the `wanted` kinds. An empty text stands for any.
+    pub fn keys_named(
+        &self,
+        wanted: impl Fn(&str, &str) -> bool,
+        namespace: &str,
+        name: &str,
+    ) -> Vec<ObjectKey> {
+        let objects = self.lock();
+        let kinds = objects.kinds().filter(|(group, kind)| wanted(group, kind));
+        kinds
+            .flat_map(|(group, kind)| objects.find(&ObjectKey::new(group, kind, namespace, name)))
+            .collect()
     }
 
     /// The kinds that have had objects.

@@ -13,10 +13,16 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 thread_local!(static PARSED: Cell<usize> = const { Cell::new(0) });
+thread_local!(static PARSES: Cell<usize> = const { Cell::new(0) });
 
 /// The bytes of cached objects that this thread has parsed. Tests compare it between fleets.
 pub fn parsed_bytes() -> usize {
     PARSED.get()
+}
+
+/// The number of times that this thread has parsed a cached object.
+pub fn parses() -> usize {
+    PARSES.get()
 }
 
 #[derive(Clone, Debug)]
@@ -39,7 +45,7 @@ impl Object {
 
     /// Parses at least this part of the object.
     pub fn part(&self, part: Part) -> Value {
-        PARSED.set(PARSED.get() + self.bytes.len());
+        self.count_parse();
         kogge_apiserver::depth::read_part(&self.bytes, part)
     }
 
@@ -51,7 +57,7 @@ impl Object {
     /// Reads the object through its type, which is quicker than [`Object::value`]. Logs a warning if
     /// the object does not fit the type.
     pub fn read<T: DeserializeOwned>(&self) -> Option<T> {
-        PARSED.set(PARSED.get() + self.bytes.len());
+        self.count_parse();
         let read = serde_json::from_slice(&self.bytes).or_else(|_| kogge_api::read(&self.value()));
         let warn = |Unreadable { key, cause }| {
             tracing::warn!(target: "kogge_hub::state::cache", object = %key, error = cause, "could not read an object");
@@ -75,6 +81,11 @@ impl Object {
         let value = Arc::new(compute(self)?);
         self.derived.get_or_init(|| value.clone());
         Some(value)
+    }
+
+    fn count_parse(&self) {
+        PARSED.set(PARSED.get() + self.bytes.len());
+        PARSES.set(PARSES.get() + 1);
     }
 
     /// Whether the object's JSON contains a text. That is much quicker than parsing it.

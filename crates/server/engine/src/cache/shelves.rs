@@ -49,6 +49,18 @@ impl Shelves {
         })
     }
 
+    /// The keys of a kind with this namespace and name. An empty one stands for any.
+    pub fn find(&self, like: &ObjectKey) -> Vec<ObjectKey> {
+        let Some(namespaces) = self.namespaces(&like.group, &like.kind) else { return Vec::new() };
+        let mut found = Vec::new();
+        for (namespace, objects) in all_or_only(namespaces, &like.namespace) {
+            let key =
+                |(name, _): (&String, _)| ObjectKey::new(&like.group, &like.kind, namespace, name);
+            found.extend(all_or_only(objects, &like.name).map(key));
+        }
+        found
+    }
+
     /// The names and objects of `prefix`'s kind and namespace that start with its name.
     pub fn with_prefix(&self, prefix: &ObjectKey) -> impl Iterator<Item = (&String, &Object)> {
         let objects =
@@ -61,4 +73,12 @@ impl Shelves {
     fn namespaces(&self, group: &str, kind: &str) -> Option<&ByNamespace> {
         self.0.get(group)?.get(kind)
     }
+}
+
+fn all_or_only<'a, T>(
+    map: &'a BTreeMap<String, T>,
+    key: &str,
+) -> impl Iterator<Item = (&'a String, &'a T)> + use<'a, T> {
+    let bound = if key.is_empty() { Bound::Unbounded } else { Bound::Included(key) };
+    map.range::<str, _>((bound, bound))
 }

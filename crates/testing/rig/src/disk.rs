@@ -1,4 +1,4 @@
-//! A store whose writes fail on request.
+//! A store that counts its writes, and lets them fail on request.
 
 use std::sync::{
     Arc,
@@ -7,8 +7,10 @@ use std::sync::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use kogge_store::{
-    Embedded, Entry, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError, Watch,
+    Change, Embedded, Entry, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError, Watch,
 };
+
+use crate::cost::Counter;
 
 /// One process's view of the hub's store.
 pub struct Disk {
@@ -18,11 +20,22 @@ pub struct Disk {
     period: AtomicU64,
     writes: AtomicU64,
     has_failed: AtomicBool,
+    /// The changed objects and their bytes, by resource.
+    pub written: Counter,
+    pub bytes: Counter,
 }
 
 impl Disk {
     pub fn new(store: Arc<Embedded>, id: uuid::Uuid) -> Self {
-        Self { store, id, period: 0.into(), writes: 0.into(), has_failed: false.into() }
+        Self {
+            store,
+            id,
+            period: 0.into(),
+            writes: 0.into(),
+            has_failed: false.into(),
+            written: Counter::default(),
+            bytes: Counter::default(),
+        }
     }
 
     pub fn fail_writes(&self, period: u64) {
@@ -38,6 +51,16 @@ impl Disk {
     }
 }
 
+/// A key starts with `/GROUP/RESOURCE/`.
+fn resource_and_size(op: &Op) -> Option<(String, usize)> {
+    let size = match &op.change {
+        Change::Put(value) => value.len(),
+        Change::Delete => 0,
+        Change::Nothing => return None,
+    };
+    Some((op.key.split('/').nth(2)?.to_owned(), size))
+}
+
 impl Store for Disk {
     fn id(&self) -> uuid::Uuid {
         self.id
@@ -48,7 +71,14 @@ impl Store for Disk {
             self.has_failed.store(true, Relaxed);
             return std::future::ready(Err(TxnError::Unavailable("full".into()))).boxed();
         }
-        self.store.txn(ops)
+        let changes: Vec<(String, usize)> = ops.iter().filter_map(resource_and_size).collect();
+        let count = move |result: &Result<Revision, TxnError>| {
+            for (resource, size) in changes.iter().filter(|_| result.is_ok()) {
+                self.written.add(resource, 1);
+                self.bytes.add(resource, *size as u64);
+            }
+        };
+        self.store.txn(ops).inspect(count).boxed()
     }
 
     fn revision(&self) -> Revision {

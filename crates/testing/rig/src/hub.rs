@@ -126,6 +126,11 @@ impl HubHost {
         kogge_client::from_service(hub.server().local(User::system(kogge_engine::HUB_USER)))
     }
 
+    /// The text of the running hub's `/metrics`.
+    pub fn metrics(&self) -> String {
+        self.process.as_ref().expect("the hub runs").server().metrics().text()
+    }
+
     pub fn copy_store(&self) -> Vec<Entry> {
         let all = RangeQuery { prefix: String::new(), after: None, limit: 0, at: None };
         self.store.range(&all).unwrap().entries

@@ -6,13 +6,15 @@
 //! `wait_until`. While kubectl or a command of `kogge` runs, it follows real time. The rig has no
 //! gossip, and cannot run Helm. Its agents dial the hub without a socket.
 //!
-//! Reading order: [`Rig`], `clock`, `hub` and `agent` (the processes), `clusters`, `sockets`, [`Repository`].
+//! Reading order: [`Rig`], `clock`, `hub` and `agent` (the processes), `clusters`, `sockets`, [`Repository`],
+//! [`Cost`].
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod agent;
 mod api_link;
 mod clock;
 mod clusters;
+mod cost;
 mod dice;
 mod disk;
 pub mod dns;
@@ -22,6 +24,7 @@ mod repository;
 mod rig;
 mod sockets;
 
+pub use cost::{Cost, Counts};
 pub use dice::Dice;
 pub use repository::Repository;
 pub use rig::Rig;

@@ -10,19 +10,20 @@ use kogge_apiserver::{
 };
 use kogge_client::Client;
 use kogge_hub::InProcess;
-use kogge_model::{ObjectKey, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{ObjectKey, Resource, well_known::SYSTEM_NAMESPACE};
 use kogge_owners::tenancy::Tenancy;
 use kogge_plan::{Loss, Request};
 use kogge_sim::SimMember;
 use kogge_store::{Entry, Store as _};
 use kogge_testkit::{Api, TempDir, VirtualTime, kubectl, wait};
-use serde_json::{json, value::RawValue};
+use serde_json::{Value, json, value::RawValue};
 use tokio::{runtime::Runtime, task::JoinSet};
 
 use crate::{
     agent,
     api_link::{ApiLink, Writes},
     clock, clusters,
+    cost::Counter,
     hub::{HubHost, Socket},
     sockets,
 };
@@ -37,7 +38,9 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: 'kogge:clust
 /// A hub, and clusters with an agent each.
 pub struct Rig {
     agents: BTreeMap<String, Agent>,
-    host: HubHost,
+    pub(crate) host: HubHost,
+    /// The requests of the hub and the agents to all clusters.
+    pub(crate) requests: Counter,
     hub: Api,
     clusters: BTreeMap<String, Cluster>,
     time: VirtualTime,
@@ -79,7 +82,15 @@ impl Rig {
             host.client()
         });
         let hub = Api::in_process(kubeconfig, client, time.clone());
-        Self { agents: BTreeMap::new(), host, hub, clusters: BTreeMap::new(), time, dir }
+        Self {
+            agents: BTreeMap::new(),
+            host,
+            requests: Counter::default(),
+            hub,
+            clusters: BTreeMap::new(),
+            time,
+            dir,
+        }
     }
 
     /// Like `up`, for a test that runs kubectl. On `None` the test returns.
@@ -235,6 +246,12 @@ spec:
         api
     }
 
+    /// Creates an object on the hub. Unlike [`Api::apply`], it asks for no discovery, whose work would count.
+    pub fn create(&self, resource: &Resource, object: &Value) {
+        let created = async { self.host.own_client().create(resource, object).await };
+        self.runtime().block_on(created).unwrap();
+    }
+
     /// A cluster's own API, as an administrator.
     pub fn cluster(&self, name: &str) -> Api {
         self.clusters[name].api.clone()
@@ -304,7 +321,7 @@ spec:
     pub fn start_agent(&mut self, cluster: &str) {
         let _context = self.time.runtime().enter();
         let Cluster { server, writes, is_locked, .. } = &self.clusters[cluster];
-        let link = ApiLink::to(server, writes.clone());
+        let link = ApiLink::to(server, writes.clone(), self.requests.clone());
         let client = if *is_locked { link.client.read_only() } else { link.client.clone() };
         let tasks = agent::start(cluster, client, self.host.address());
         self.agents.insert(cluster.to_owned(), Agent { _tasks: tasks, link });

@@ -18,7 +18,7 @@ use kogge_flux_core::{
     bootstrap::{VARIANT, Variant},
     context::{Context, Shared},
 };
-use kogge_flux_sources::source::{self, remove_others};
+use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, json::time, object, well_known::REQUESTED_AT};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ pub async fn ensure(hub: &Context, variant: &Variant) -> Result<(), Error> {
     let written = match hub.cache.unmanaged(&key) {
         Some(stored) if object::annotation(&stored, ORIGIN_HASH) == Some(&hash) => return Ok(()),
         Some(stored) => {
-            remove_others(&mut wanted["spec"], &stored["spec"]);
+            kogge_engine::remove_others(&mut wanted["spec"], &stored["spec"]);
             hub.client.merge(&resource, &key.namespace, &key.name, None, &wanted).await
         }
         None => hub.client.create(&resource, &wanted).await,

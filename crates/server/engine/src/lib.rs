@@ -98,7 +98,7 @@ impl Engine {
         }
     }
 
-    /// Replaces an object's whole status. Fields that the new one lacks are removed. Returns a
+    /// Replaces an object's whole status. Fields that the new one lacks are removed, at any depth. Returns a
     /// [receipt](HubClient::with_receipts) if it was written.
     pub async fn replace_status(
         &self,
@@ -110,18 +110,21 @@ impl Engine {
             return Ok(None);
         };
         let mut patch = status.clone();
-        if let (Some(fields), Some(old)) =
-            (patch.as_object_mut(), now.get("status").and_then(Value::as_object))
-        {
-            for key in old.keys() {
-                fields.entry(key).or_insert(Value::Null);
-            }
-        }
+        remove_others(&mut patch, &now["status"]);
         if contains(now.get("status"), &patch) {
             return Ok(None);
         }
         drop(now);
         self.merge_status(api_version, key, &patch).await
+    }
+}
+
+/// Makes a merge patch remove the fields of `old` that it lacks, so that it replaces the whole value.
+pub fn remove_others(patch: &mut Value, old: &Value) {
+    if let (Value::Object(fields), Value::Object(old)) = (patch, old) {
+        for (name, old) in old {
+            remove_others(fields.entry(name).or_insert(Value::Null), old);
+        }
     }
 }
 
@@ -140,6 +143,16 @@ fn contains(whole: Option<&Value>, part: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn replacement_removes_fields_at_any_depth() {
+        let mut patch = json!({"a": {"b": 1}, "c": [{}]});
+        remove_others(
+            &mut patch,
+            &json!({"a": {"b": 2, "gone": 3}, "c": [{"d": 1}], "e": {"f": 1}}),
+        );
+        assert_eq!(patch, json!({"a": {"b": 1, "gone": null}, "c": [{}], "e": null}));
+    }
 
     #[test]
     fn patch_without_effect_is_recognised() {

@@ -90,12 +90,25 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     let items = status.as_ref().map(|it| &it.aggregated_status).filter(|it| !it.is_empty());
     let template = items.and_then(|it| scripts.aggregate(&seen, it));
     let template = template.or_else(|| template_status(&seen, &judged));
-    let template = template.filter(|it| Some(it) != seen.template.get("status"));
+    let template = template.filter(|it| !has_status(&seen.template, it));
     let Some(binding) = &seen.binding else { return Plan { template, ..Plan::default() } };
     let status = status.filter(|it| *it != binding.status);
     let mut refusals = report::refusals(&seen.targets, &binding.status);
     refusals.extend(scripts.failure);
     Plan { template, refusals, binding: status }
+}
+
+/// Whether a write of `status` would store nothing. A built-in kind stores most counts only above zero.
+fn has_status(template: &Value, status: &Value) -> bool {
+    let stored = template.get("status");
+    let (Some(Value::Object(old)), Value::Object(new)) = (stored, status) else {
+        return stored == Some(status);
+    };
+    let omits_zero = is_built_in(object::group(template));
+    let is_stored = |(name, it): (&String, &Value)| {
+        old.get(name).map_or(omits_zero && *it == 0, |old| old == it)
+    };
+    new.iter().all(is_stored) && old.keys().all(|it| new.contains_key(it))
 }
 
 fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {

@@ -7,7 +7,7 @@ use kogge_api::{
     kind::CLUSTER,
 };
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_engine::events::Event;
+use kogge_engine::{events::Event, remove_others};
 use kogge_model::{
     Interned, ObjectKey, Resource, locks, object,
     well_known::{APPROVE_DELETIONS, KUBE_SYSTEM},
@@ -94,19 +94,16 @@ impl ClusterController {
     ) -> Result<(), Error> {
         let Some(Cluster { metadata, status: before, .. }) = stored else { return Ok(()) };
         let mut status = status.clone();
+        let mut before = before.clone();
         // The kinds are most of a status. The patch leaves out an empty list.
         if status.api_enablements == before.api_enablements {
             status.api_enablements = Interned::default();
         }
+        before.api_enablements = Interned::default();
         let version = json!({"resourceVersion": metadata.resource_version});
         let clusters = CLUSTER.resource();
         let mut patch = json!({"metadata": version, "status": status});
-        // Only a null removes a list that has become empty.
-        for list in ["otherAutoscalers", "pausedNamespaces", "notices"] {
-            if patch["status"].get(list).is_none() {
-                patch["status"][list] = json!(null);
-            }
-        }
+        remove_others(&mut patch["status"], &json!(before));
         let client = self.hub.client.with_receipts();
         match client.merge(&clusters, "", &metadata.name, Some("status"), &patch).await {
             // The change that caused the conflict triggers the next run.

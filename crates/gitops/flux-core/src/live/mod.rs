@@ -43,23 +43,11 @@ pub async fn write_status(
 ) -> Result<Option<Value>, Error> {
     let Some(stored) = hub.cache.unmanaged(key) else { return Ok(None) };
     let status = with_health(hub, &stored, status);
-    let patch = with_removals(&status, &stored);
-    let written = hub.replace_status(object::text(&stored, "/apiVersion"), key, &patch).await?;
+    let written = hub.replace_status(object::text(&stored, "/apiVersion"), key, &status).await?;
     if let Some(written) = &written {
         hub.revisions.reached(written).await;
     }
     Ok(written.map(|_| status))
-}
-
-/// A merge patch writes the status, so each field that `status.sync` has lost needs a null.
-fn with_removals(status: &Value, stored: &Value) -> Value {
-    let mut patch = status.clone();
-    if let Some(sync) = patch.get_mut("sync").and_then(Value::as_object_mut) {
-        for name in stored["status"]["sync"].as_object().into_iter().flat_map(|it| it.keys()) {
-            sync.entry(name).or_insert(Value::Null);
-        }
-    }
-    patch
 }
 
 /// Adds the present health to the next status of an owner, and records an event if that is news.

@@ -41,7 +41,7 @@ use self::{
     storage::Storage,
 };
 use crate::source::{
-    API_VERSION, GROUP, Unsupported, remove_others,
+    API_VERSION, GROUP, Unsupported,
     twins::{self, Twins},
 };
 
@@ -166,9 +166,7 @@ impl Charts {
             outcome,
             now: (self.hub.now)(),
         });
-        let mut patch = json!(plan.status);
-        remove_others(&mut patch, &self.hub.cache.value(key).unwrap_or_default()["status"]);
-        let written = self.hub.patch_status(API_VERSION, key, &patch).await?;
+        let written = self.hub.replace_status(API_VERSION, key, &json!(plan.status)).await?;
         if let Some(written) = written {
             self.hub.revisions.reached(&written).await;
         }

@@ -28,7 +28,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{AWAITS_CHANGE, needs};
-use crate::source::{self, remove_others};
+use crate::source;
 
 /// The label of a copy. Its value is a hash of the spec.
 pub(super) const COPY: &str = "kogge.dev/source-copy";
@@ -149,7 +149,7 @@ async fn copy(
                 created => created.map(|_| true).map_err(failed)?,
             };
         if !is_created {
-            remove_others(&mut wanted["spec"], &live["spec"]);
+            kogge_engine::remove_others(&mut wanted["spec"], &live["spec"]);
             admitted
                 .client()
                 .merge(&resource, namespace, name, None, &wanted)

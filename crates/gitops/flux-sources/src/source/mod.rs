@@ -279,23 +279,12 @@ impl SourceController {
         ended.unwrap_or_else(|it| (Err(Failure::fetch(FAILED, it.to_string())), Duration::ZERO))
     }
 
-    async fn write_status(&self, key: &ObjectKey, mut status: Value) -> Result<(), Error> {
-        let stored = self.hub.cache.value(key).unwrap_or_default();
-        remove_others(&mut status, &stored["status"]);
-        if let Some(written) = self.hub.patch_status(API_VERSION, key, &status).await? {
+    async fn write_status(&self, key: &ObjectKey, status: Value) -> Result<(), Error> {
+        if let Some(written) = self.hub.replace_status(API_VERSION, key, &status).await? {
             // The next fetch compares its result with the status in the cache.
             self.hub.revisions.reached(&written).await;
         }
         Ok(())
-    }
-}
-
-/// Makes `patch` remove the fields of `old` that it lacks, at any depth.
-pub fn remove_others(patch: &mut Value, old: &Value) {
-    if let (Some(fields), Some(old)) = (patch.as_object_mut(), old.as_object()) {
-        for (name, old) in old {
-            remove_others(fields.entry(name).or_insert(Value::Null), old);
-        }
     }
 }
 

@@ -101,7 +101,7 @@ impl SetController {
     }
 
     async fn store(&self, key: &ObjectKey, status: &Value) -> Result<(), Error> {
-        self.0.patch_status(&APPLICATION_SET.api_version(), key, status).await.map(drop)
+        self.0.replace_status(&APPLICATION_SET.api_version(), key, status).await.map(drop)
     }
 }
 

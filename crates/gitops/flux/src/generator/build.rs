@@ -14,7 +14,7 @@ use kogge_api::{
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_flux_core::artifacts::external::{self, GENERATOR_LABEL, URL};
-use kogge_flux_sources::source::{API_VERSION, remove_others};
+use kogge_flux_sources::source::API_VERSION;
 use kogge_git::{Access, FetchError, Listing, Quota as _, UNPACKING};
 use kogge_model::{ObjectKey, chain, object};
 use serde_json::{Value, json};
@@ -119,9 +119,8 @@ impl GeneratorController {
         let (digest, was_lost) = self.store(&key, files, before.digest.clone()).await?;
         let artifact = decide::artifact(output, &key.namespace, inputs, digest.clone());
         let revision = artifact.revision.clone();
-        let mut status = json!(decide::artifact_status(old, artifact, was_lost, (self.hub.now)()));
-        remove_others(&mut status, &object["status"]);
-        if let Some(written) = self.hub.patch_status(API_VERSION, &key, &status).await? {
+        let status = json!(decide::artifact_status(old, artifact, was_lost, (self.hub.now)()));
+        if let Some(written) = self.hub.replace_status(API_VERSION, &key, &status).await? {
             self.hub.revisions.reached(&written).await;
         }
         self.git.keep(&key, &digest);

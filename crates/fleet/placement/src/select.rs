@@ -11,6 +11,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
 use kogge_model::object::group_of;
@@ -120,11 +121,11 @@ pub(crate) enum Match {
 /// The smallest rank wins.
 type Rank<'a> = (Reverse<i32>, Match, &'a str);
 
-/// The index of a policy, and of a selector in it.
-type Entry = (usize, usize);
+/// A policy, and the index of one of its selectors.
+type Entry = (Arc<Policy>, usize);
 
 /// The selectors for one scope, apiVersion and kind.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Bucket {
     by_name: BTreeMap<String, Vec<Entry>>,
     /// By one of the labels that the selector requires.
@@ -132,11 +133,10 @@ struct Bucket {
     others: Vec<Entry>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct PolicyIndex {
-    policies: Vec<Policy>,
-    /// The index of each policy, by namespace and name.
-    by_name: BTreeMap<(Option<String>, String), usize>,
+    /// By namespace and name.
+    policies: BTreeMap<(Option<String>, String), Arc<Policy>>,
     /// By scope, apiVersion and kind. The scope is a namespace, or empty for cluster-wide policies.
     buckets: BTreeMap<(String, String, String), Bucket>,
 }
@@ -145,24 +145,55 @@ const ANY: &str = "*";
 
 impl PolicyIndex {
     pub fn new(policies: Vec<Policy>) -> Self {
-        let mut order: Vec<usize> = (0..policies.len()).collect();
-        // The first match in each list is then the best one.
-        order.sort_by_key(|&i| (Reverse(policies[i].spec.priority), &policies[i].name));
-        let mut buckets: BTreeMap<(String, String, String), Bucket> = BTreeMap::new();
-        for i in order {
-            for (j, selector) in policies[i].spec.resource_selectors.iter().enumerate() {
-                let scope = policies[i].namespace.clone().unwrap_or_default();
-                let key = (scope, selector.api_version.clone(), selector.kind.clone());
-                buckets.entry(key).or_default().add((i, j), selector);
-            }
+        let mut index = Self::default();
+        for policy in policies {
+            index.insert(policy);
         }
-        let key = |(i, it): (usize, &Policy)| ((it.namespace.clone(), it.name.clone()), i);
-        let by_name = policies.iter().enumerate().map(key).collect();
-        Self { policies, by_name, buckets }
+        index
     }
 
-    pub fn policies(&self) -> &[Policy] {
-        &self.policies
+    /// Adds a policy, in place of the one with its name.
+    pub fn insert(&mut self, policy: Policy) {
+        self.remove(policy.namespace.as_deref(), &policy.name);
+        let policy = Arc::new(policy);
+        for (at, selector) in policy.spec.resource_selectors.iter().enumerate() {
+            let bucket = self.buckets.entry(bucket_of(&policy, selector)).or_default();
+            bucket.edit(selector, |list| {
+                // The first match in each list is then the best one.
+                let place = list.partition_point(|(other, _)| order(other) <= order(&policy));
+                list.insert(place, (policy.clone(), at));
+            });
+        }
+        self.policies.insert((policy.namespace.clone(), policy.name.clone()), policy);
+    }
+
+    pub fn remove(&mut self, namespace: Option<&str>, name: &str) {
+        let key = (namespace.map(str::to_owned), name.to_owned());
+        let Some(policy) = self.policies.remove(&key) else { return };
+        for selector in &policy.spec.resource_selectors {
+            let key = bucket_of(&policy, selector);
+            let Some(bucket) = self.buckets.get_mut(&key) else { continue };
+            bucket.edit(selector, |list| list.retain(|(other, _)| other.name != name));
+            if bucket.is_empty() {
+                self.buckets.remove(&key);
+            }
+        }
+    }
+
+    pub fn policies(&self) -> impl Iterator<Item = &Policy> {
+        self.policies.values().map(Arc::as_ref)
+    }
+
+    /// The part of the index that decides on one template, which `last` has placed.
+    #[must_use]
+    pub fn for_template(&self, template: &Template<'_>, last: Option<LastPolicy<'_>>) -> Self {
+        let scopes = template.own_scope().into_iter().chain([""]);
+        let buckets = scopes.flat_map(|scope| {
+            [template.kind, ANY].into_iter().flat_map(|kind| self.buckets_of(scope, template, kind))
+        });
+        let entries = buckets.flat_map(|it| it.lists(template).chain([&it.others]).flatten());
+        let matching = entries.filter_map(|it| matches(it, template)).map(|(_, policy)| policy);
+        Self::new(matching.chain(last.and_then(|it| self.get(it))).cloned().collect())
     }
 
     /// Returns the policy of a template that the policy `last` placed last.
@@ -187,7 +218,7 @@ impl PolicyIndex {
 
     fn get(&self, last: LastPolicy<'_>) -> Option<&Policy> {
         let key = (last.namespace.map(str::to_owned), last.name.to_owned());
-        self.by_name.get(&key).map(|&i| &self.policies[i])
+        self.policies.get(&key).map(Arc::as_ref)
     }
 
     /// Returns the best policy with `preemption: Always` that selects the template by name and
@@ -207,11 +238,10 @@ impl PolicyIndex {
         let best_of = |scope: &str| {
             let buckets = kinds.iter().flat_map(|kind| self.buckets_of(scope, template, kind));
             let by_name = buckets.filter_map(|it| it.by_name.get(template.name)).flatten();
-            let found = by_name.filter_map(|it| self.matches(*it, template)).filter(|(_, i)| {
-                let policy = &self.policies[*i];
-                policy.spec.preemption == Preemption::Always && outranks(policy)
-            });
-            found.min().map(|(_, i)| &self.policies[i])
+            let found = by_name.filter_map(|it| matches(it, template));
+            best_of_all(
+                found.filter(|(_, it)| it.spec.preemption == Preemption::Always && outranks(it)),
+            )
         };
         let namespaced = template.own_scope().and_then(best_of);
         namespaced.or_else(|| best_of(""))
@@ -226,8 +256,7 @@ impl PolicyIndex {
     fn best(&self, template: &Template<'_>, kind: &str) -> Option<&Policy> {
         let best_of = |scope: &str| {
             let buckets = self.buckets_of(scope, template, kind).into_iter();
-            let found = buckets.filter_map(|it| self.best_in(it, template));
-            found.min().map(|(_, i)| &self.policies[i])
+            best_of_all(buckets.filter_map(|it| it.best(template)))
         };
         let namespaced = template.own_scope().and_then(best_of);
         namespaced.or_else(|| best_of(""))
@@ -240,54 +269,78 @@ impl PolicyIndex {
         };
         versions(template, kind).filter_map(bucket).collect()
     }
+}
 
-    fn best_in<'a>(
-        &'a self,
-        bucket: &'a Bucket,
-        template: &Template<'_>,
-    ) -> Option<(Rank<'a>, usize)> {
-        let by_name = bucket.by_name.get(template.name);
-        let by_label =
-            template.labels.iter().filter_map(|(key, value)| bucket.by_label.get(key)?.get(value));
-        let lists = by_name.into_iter().chain(by_label);
-        let first = |list: &'a Vec<Entry>| list.iter().find_map(|it| self.matches(*it, template));
-        let others = bucket.others.iter().filter_map(|it| self.matches(*it, template));
-        // `others` has matches by expression and matches of everything. The former win within one
-        // priority, so the search goes on until the priority falls.
-        let mut best = lists.filter_map(first).min();
-        for (rank, i) in others {
-            let (priority, ..) = rank;
-            if best.as_ref().is_some_and(|((best_priority, ..), _)| *best_priority < priority) {
-                break;
-            }
-            best = Some(best.map_or((rank, i), |it| it.min((rank, i))));
-        }
-        best
-    }
+fn bucket_of(policy: &Policy, selector: &ResourceSelector) -> (String, String, String) {
+    let scope = policy.namespace.clone().unwrap_or_default();
+    (scope, selector.api_version.clone(), selector.kind.clone())
+}
 
-    fn matches(&self, (i, j): Entry, template: &Template<'_>) -> Option<(Rank<'_>, usize)> {
-        let policy = &self.policies[i];
-        let selector = &policy.spec.resource_selectors[j];
-        let matched_by = selected_by(policy, selector, template)?;
-        Some(((Reverse(policy.spec.priority), matched_by, &policy.name), i))
-    }
+fn order(policy: &Policy) -> (Reverse<i32>, &str) {
+    (Reverse(policy.spec.priority), &policy.name)
+}
+
+fn matches<'a>((policy, at): &'a Entry, template: &Template<'_>) -> Option<(Rank<'a>, &'a Policy)> {
+    let matched_by = selected_by(policy, &policy.spec.resource_selectors[*at], template)?;
+    Some(((Reverse(policy.spec.priority), matched_by, &policy.name), policy))
+}
+
+fn best_of_all<'a>(found: impl Iterator<Item = (Rank<'a>, &'a Policy)>) -> Option<&'a Policy> {
+    found.min_by_key(|(rank, _)| *rank).map(|(_, policy)| policy)
 }
 
 impl Bucket {
-    fn add(&mut self, entry: Entry, selector: &ResourceSelector) {
-        if !selector.name.is_empty() {
-            self.by_name.entry(selector.name.clone()).or_default().push(entry);
-            return;
-        }
-        match selector.label_selector.as_ref().and_then(LabelSelector::required) {
-            Some((key, allowed)) => {
-                let values = self.by_label.entry(key.clone()).or_default();
-                for value in allowed {
-                    values.entry(value.clone()).or_default().push(entry);
-                }
+    fn is_empty(&self) -> bool {
+        self.by_name.is_empty() && self.by_label.is_empty() && self.others.is_empty()
+    }
+
+    /// Changes each list in which a selector has its place. A list that becomes empty is removed.
+    fn edit(&mut self, selector: &ResourceSelector, change: impl Fn(&mut Vec<Entry>)) {
+        let edit_in = |lists: &mut BTreeMap<String, Vec<Entry>>, key: &String| {
+            let list = lists.entry(key.clone()).or_default();
+            change(list);
+            if list.is_empty() {
+                lists.remove(key);
             }
-            None => self.others.push(entry),
+        };
+        if !selector.name.is_empty() {
+            return edit_in(&mut self.by_name, &selector.name);
         }
+        let Some((key, allowed)) =
+            selector.label_selector.as_ref().and_then(LabelSelector::required)
+        else {
+            return change(&mut self.others);
+        };
+        let values = self.by_label.entry(key.clone()).or_default();
+        for value in allowed {
+            edit_in(values, value);
+        }
+        if values.is_empty() {
+            self.by_label.remove(key);
+        }
+    }
+
+    /// The lists for the template's name and labels.
+    fn lists<'a>(&'a self, template: &Template<'_>) -> impl Iterator<Item = &'a Vec<Entry>> {
+        let by_label =
+            template.labels.iter().filter_map(|(key, value)| self.by_label.get(key)?.get(value));
+        self.by_name.get(template.name).into_iter().chain(by_label)
+    }
+
+    fn best<'a>(&'a self, template: &Template<'_>) -> Option<(Rank<'a>, &'a Policy)> {
+        let first = |list: &'a Vec<Entry>| list.iter().find_map(|it| matches(it, template));
+        // `others` has matches by expression and matches of everything. The former win within one
+        // priority, so the search goes on until the priority falls.
+        let mut best = self.lists(template).filter_map(first).min_by_key(|(rank, _)| *rank);
+        for (rank, policy) in self.others.iter().filter_map(|it| matches(it, template)) {
+            let (priority, ..) = rank;
+            match best {
+                Some(((best_priority, ..), _)) if best_priority < priority => break,
+                Some((best_rank, _)) if best_rank <= rank => {}
+                _ => best = Some((rank, policy)),
+            }
+        }
+        best
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, ptr, sync::Arc};
 
+use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object, well_known::INACTIVE};
 use kogge_placement::{
     Cluster, Policy,
@@ -10,7 +11,7 @@ use kogge_placement::{
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::policies;
+use super::{policies, reach, templates};
 
 pub const KINDS: [&str; 2] = ["ClusterOverridePolicy", "OverridePolicy"];
 
@@ -112,6 +113,20 @@ pub fn key(namespace: Option<&str>, name: &str) -> ObjectKey {
 pub fn policy(stored: &Value, spec: OverrideSpec) -> OverridePolicy {
     let namespace = Some(object::namespace(stored).to_owned()).filter(|it| !it.is_empty());
     OverridePolicy { namespace, name: object::name(stored).to_owned(), spec }
+}
+
+/// The templates for which [`may_affect`] holds. A policy that names them causes no pass over all.
+pub fn affected_templates(cache: &Cache, policy: &OverridePolicy) -> Vec<ObjectKey> {
+    let scope = policy.namespace.as_deref();
+    let selectors = &policy.spec.resource_selectors;
+    // Namespaces and dependencies are in the core group.
+    if selectors.is_empty() || selectors.iter().any(|it| !it.api_version.contains('/')) {
+        let mut all = templates::in_namespace(cache, scope.unwrap_or_default());
+        all.retain(|it| may_affect(policy, it));
+        return all;
+    }
+    let named = reach::named_by(cache, scope, selectors).into_iter();
+    named.filter(|it| templates::is_template(cache, it)).collect()
 }
 
 /// Whether a policy may change a template, its namespace or its dependencies. The last two are in

@@ -2,10 +2,13 @@
 
 mod convert;
 
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, RwLock, RwLockReadGuard};
 
 use kogge_api::{flux::INSTANCES, kind::CLUSTER};
-use kogge_engine::{bindings, cache::Cache};
+use kogge_engine::{
+    bindings,
+    cache::{Cache, Object},
+};
 use kogge_model::{ObjectKey, locks, object};
 use kogge_placement::{
     Cluster, LastPolicy, Policy, PolicyIndex,
@@ -39,9 +42,9 @@ pub const TAKE_OVER: &str = "kogge.dev/take-over";
 
 #[derive(Clone, Default)]
 pub struct Policies {
-    index: Arc<RwLock<Arc<PolicyIndex>>>,
+    index: Arc<RwLock<PolicyIndex>>,
     /// The policies that make instances of Kustomizations and HelmReleases.
-    for_instances: Arc<RwLock<Arc<PolicyIndex>>>,
+    for_instances: Arc<RwLock<PolicyIndex>>,
     overrides: Arc<RwLock<Arc<Overrides>>>,
     clusters: Arc<RwLock<Clusters>>,
     reserved: Arc<RwLock<Reserved>>,
@@ -51,6 +54,11 @@ pub struct Policies {
     pub selections: Selections,
     pub peers: PeerIndex,
     pub units: Units,
+}
+
+struct Indexed {
+    policy: Policy,
+    makes_instances: bool,
 }
 
 /// Both lists are sorted by name.
@@ -93,17 +101,18 @@ impl Policies {
     /// change.
     pub fn refresh(&self, cache: &Cache, changed: &ObjectKey) -> bool {
         if is_propagation_policy(changed) {
-            self.read_policies(cache);
+            self.read_policy(cache, changed);
             return true;
         }
         if changed.group == GROUP && overrides::KINDS.contains(&changed.kind.as_str()) {
             self.read_override(cache, changed);
-            let depends = |it: &Policy| it.spec.dependent_overrides.contains(&changed.name);
-            let is_awaited = self.index().policies().iter().any(depends);
-            if is_awaited {
-                self.read_policies(cache);
+            let depends = |it: &&Policy| it.spec.dependent_overrides.contains(&changed.name);
+            let waiting: Vec<_> =
+                self.index().policies().filter(depends).map(Policy::key).collect();
+            for key in &waiting {
+                self.read_policy(cache, key);
             }
-            return is_awaited;
+            return !waiting.is_empty();
         }
         if changed.group == "cluster.karmada.io" && changed.kind == "Cluster" {
             return self.read_cluster(cache, changed);
@@ -141,7 +150,7 @@ impl Policies {
         [before, now]: [Option<&Cluster>; 2],
     ) -> Option<Vec<ObjectKey>> {
         let index = self.index();
-        let all = index.policies().iter();
+        let all = index.policies();
         if let Some((before, now)) = before.zip(now) {
             let labels = now.labels.clone();
             let annotations = now.annotations.clone();
@@ -199,34 +208,45 @@ impl Policies {
     }
 
     fn read_policies(&self, cache: &Cache) {
+        let mut index = PolicyIndex::default();
+        let mut for_instances = PolicyIndex::default();
         let kinds = ["PropagationPolicy", "ClusterPropagationPolicy"];
-        let all = kinds.into_iter().flat_map(|it| cache.all(GROUP, it));
-        // The hub refuses policies that it cannot read, but an older release may have stored one.
-        let may_place = |it: &Policy| {
-            it.namespace.as_deref().is_none_or(|namespace| !self.is_reserved(namespace))
-        };
-        let overrides = self.overrides();
-        let mut policies = Vec::new();
-        let mut for_instances = Vec::new();
-        for (key, stored) in all {
-            let parsed = stored.derive(|stored| {
-                let value = stored.value();
-                Some((policy(&value)?, object::annotation(&value, INSTANCES) != Some("false")))
-            });
-            let Some((parsed, allows_instances)) =
-                parsed.as_deref().filter(|(it, _)| may_place(it))
-            else {
-                continue;
-            };
-            let read = overrides.resolve(parsed.clone());
-            // The ServiceAccounts in kube-* belong to the components of each cluster.
-            let is_allowed = *allows_instances && !key.namespace.starts_with("kube-");
-            for_instances.extend((is_allowed && names_parents(&read.spec)).then(|| read.clone()));
-            policies.push(read);
+        for (key, stored) in kinds.into_iter().flat_map(|it| cache.all(GROUP, it)) {
+            let Some(read) = self.indexed(&key, &stored) else { continue };
+            if read.makes_instances {
+                for_instances.insert(read.policy.clone());
+            }
+            index.insert(read.policy);
         }
-        *locks::write(&self.for_instances) = Arc::new(PolicyIndex::new(for_instances));
-        let mut index = locks::write(&self.index);
-        *index = Arc::new(PolicyIndex::new(policies));
+        *locks::write(&self.for_instances) = for_instances;
+        *locks::write(&self.index) = index;
+    }
+
+    /// Reads one policy, so that a change costs no more beside many policies than beside few.
+    fn read_policy(&self, cache: &Cache, key: &ObjectKey) {
+        let read = cache.get(key).and_then(|stored| self.indexed(key, &stored));
+        let namespace = Some(key.namespace.as_str()).filter(|it| !it.is_empty());
+        let replace = |index: &RwLock<PolicyIndex>, read: Option<&Indexed>| match read {
+            Some(it) => locks::write(index).insert(it.policy.clone()),
+            None => locks::write(index).remove(namespace, &key.name),
+        };
+        replace(&self.for_instances, read.as_ref().filter(|it| it.makes_instances));
+        replace(&self.index, read.as_ref());
+    }
+
+    /// `None` for a policy that places nothing. The hub refuses one that it cannot read, but an older
+    /// release may have stored it.
+    fn indexed(&self, key: &ObjectKey, stored: &Object) -> Option<Indexed> {
+        if !key.namespace.is_empty() && self.is_reserved(&key.namespace) {
+            return None;
+        }
+        let value = stored.unmanaged();
+        let policy = self.overrides().resolve(policy(&value)?);
+        // The ServiceAccounts in kube-* belong to the components of each cluster.
+        let makes_instances = object::annotation(&value, INSTANCES) != Some("false")
+            && !key.namespace.starts_with("kube-")
+            && names_parents(&policy.spec);
+        Some(Indexed { policy, makes_instances })
     }
 
     fn read_clusters(&self, cache: &Cache) {
@@ -288,7 +308,7 @@ impl Policies {
 
     /// The policy that makes instances of a Kustomization or a HelmRelease.
     pub fn select_for_instances(&self, object: &Value) -> Option<Policy> {
-        let index = locks::read(&self.for_instances).clone();
+        let index = locks::read(&self.for_instances);
         let labels = labels(object);
         let stored =
             index.select(&template(object, &labels)).filter(|it| names_kind_of(it, object));
@@ -304,14 +324,16 @@ impl Policies {
         follow(&self.index(), object, recorded)
     }
 
-    /// All policies, with one as it would be after its write.
-    pub fn index_with(&self, policy: &Policy) -> PolicyIndex {
-        let is_other =
-            |it: &&Policy| (&it.namespace, &it.name) != (&policy.namespace, &policy.name);
-        let others = self.index().policies().iter().filter(is_other).cloned().collect::<Vec<_>>();
-        PolicyIndex::new(
-            others.into_iter().chain([self.overrides().resolve(policy.clone())]).collect(),
-        )
+    /// The policy that an object would follow after the write of `written`.
+    pub fn follow_after(
+        &self,
+        written: &Policy,
+        object: &Value,
+        recorded: Option<LastPolicy<'_>>,
+    ) -> Option<Policy> {
+        let mut index = self.index().for_template(&template(object, &labels(object)), recorded);
+        index.insert(self.overrides().resolve(written.clone()));
+        follow(&index, object, recorded).0
     }
 
     /// A view of the same clusters, with one policy as it would be after its write.
@@ -320,17 +342,18 @@ impl Policies {
         if policy.namespace.as_deref().is_some_and(|it| self.is_reserved(it)) {
             return self.clone();
         }
-        Self { index: Arc::new(RwLock::new(Arc::new(self.index_with(policy)))), ..self.clone() }
+        let mut index = self.index().clone();
+        index.insert(self.overrides().resolve(policy.clone()));
+        Self { index: Arc::new(RwLock::new(index)), ..self.clone() }
     }
 
-    fn index(&self) -> Arc<PolicyIndex> {
-        locks::read(&self.index).clone()
+    fn index(&self) -> RwLockReadGuard<'_, PolicyIndex> {
+        locks::read(&self.index)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use kogge_engine::cache::Object;
     use serde_json::json;
 
     use super::*;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::ResourceSelector;
 use kogge_engine::cache::{Cache, Changed};
 use kogge_model::{ObjectKey, labels_of, object, well_known::WRITTEN_AS};
 use kogge_placement::{Policy, PolicyIndex, Template};
@@ -35,7 +36,7 @@ impl Reach {
     /// Whether the policy selects a stored object. It reads only the labels, and only if the key fits.
     pub fn has(&self, cache: &Cache, key: &ObjectKey) -> bool {
         let ObjectKey { kind, namespace, name, .. } = key;
-        let may_fit = self.0.policies().iter().any(|it| it.may_select(kind, namespace, name));
+        let may_fit = self.0.policies().any(|it| it.may_select(kind, namespace, name));
         let stored = may_fit.then(|| cache.get(key)).flatten();
         let head = stored.as_ref().and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
         let whole = stored.filter(|it| it.mentions(WRITTEN_AS)).map(|it| it.value());
@@ -57,14 +58,33 @@ impl Reach {
     }
 }
 
+/// The stored objects whose kind, namespace and name fit a selector of a policy in `scope`.
+pub fn named_by(
+    cache: &Cache,
+    scope: Option<&str>,
+    selectors: &[ResourceSelector],
+) -> BTreeSet<ObjectKey> {
+    let of_one = |it: &ResourceSelector| {
+        let is_kind = |_: &str, kind: &str| it.kind == "*" || it.kind == kind;
+        cache.keys_named(is_kind, scope.unwrap_or(&it.namespace), &it.name)
+    };
+    selectors.iter().flat_map(of_one).collect()
+}
+
 /// Returns the templates that follow the policy, and those that it selects before or after the
 /// change. `None` if a version of the policy cannot be read.
 pub fn of_policy(cache: &Cache, followers: &Followers, change: &Changed) -> Option<Vec<ObjectKey>> {
     let versions = change.object.iter().chain(&change.previous);
     let versions: Vec<_> = versions.map(|it| policy(&it.value())).collect::<Option<_>>()?;
     let mut found: BTreeSet<_> = followers.of(versions.iter()).into_iter().collect();
-    let versions: Vec<_> = versions.iter().map(Reach::of).collect();
-    let is_selected = |key: &ObjectKey| versions.iter().any(|it| it.has(cache, key));
-    found.extend(templates::all(cache).into_iter().filter(is_selected));
+    for policy in &versions {
+        let reach = Reach::of(policy);
+        let named = named_by(cache, policy.namespace.as_deref(), &policy.spec.resource_selectors);
+        found.extend(
+            named
+                .into_iter()
+                .filter(|it| templates::is_template(cache, it) && reach.has(cache, it)),
+        );
+    }
     Some(found.into_iter().collect())
 }

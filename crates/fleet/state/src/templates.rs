@@ -50,9 +50,18 @@ fn is_credential(cache: &Cache, key: &ObjectKey) -> bool {
 
 /// The keys of all templates.
 pub fn all(cache: &Cache) -> Vec<ObjectKey> {
+    in_namespace(cache, "")
+}
+
+/// An empty namespace stands for all, and for the templates without one.
+pub fn in_namespace(cache: &Cache, namespace: &str) -> Vec<ObjectKey> {
     let mut kinds = cache.kinds();
     kinds.retain(|(group, kind)| is_template(cache, &ObjectKey::new(group, kind, "any", "any")));
-    cache.keys(|id| kinds.contains(id)).into_iter().filter(|it| is_template(cache, it)).collect()
+    let is_placed =
+        |group: &str, kind: &str| kinds.iter().any(|it| (&*it.0, &*it.1) == (group, kind));
+    let mut keys = cache.keys_named(is_placed, namespace, "");
+    keys.retain(|it| is_template(cache, it));
+    keys
 }
 
 /// The namespace that is placed with a template. `None` for those that every cluster has.

@@ -1,8 +1,6 @@
 //! Checks propagation policies: refuses those that the planner cannot read, and warns about fields
 //! without effect.
 
-use std::collections::BTreeSet;
-
 use kogge_api::policy::PolicySpec;
 use kogge_apiserver::{
     AdmissionRequest,
@@ -12,14 +10,14 @@ use kogge_controllers::placement::{how_to_take_over, name_of};
 use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::{
-    Cluster, Policy, PolicyIndex,
+    Cluster, Policy,
     audit::{self, Finding},
     reserved::{ALLOW_OVERWRITE, RESERVED, allows_overwrite},
 };
 use kogge_state::{
     marks,
     policies::{self, Policies},
-    reach::Reach,
+    reach::{self, Reach},
     templates::{self, recorded_policy},
 };
 use serde::de::DeserializeOwned;
@@ -241,10 +239,8 @@ fn selection(
     expects_objects: bool,
 ) -> Option<String> {
     let selectors = &policy.spec.resource_selectors;
-    let kinds: BTreeSet<String> = selectors.iter().map(|it| it.kind.clone()).collect();
     let alone = Reach::of(policy);
-    let all = policies.index_with(policy);
-    let keys = cache.keys(|(_, kind)| kinds.contains("*") || kinds.contains(kind));
+    let keys = reach::named_by(cache, policy.namespace.as_deref(), selectors);
     let mut selects_something = false;
     for (i, key) in keys.iter().filter(|it| templates::is_template(cache, it)).enumerate() {
         if selects_something && i >= MAX_CHECKED {
@@ -254,7 +250,7 @@ fn selection(
             continue;
         };
         selects_something = true;
-        if let Some(holder) = holder(policy, &all, &object, cache) {
+        if let Some(holder) = holder(policy, policies, &object, cache) {
             return Some(format!(
                 "{key} stays with {}, and others may stay too. This policy does not take it over; {}",
                 name_of(&holder),
@@ -267,26 +263,31 @@ fn selection(
     let mut parents = keys.iter().filter(is_parent);
     let is_used = selects_something
         || policies::names_parents(&policy.spec) && parents.any(|it| alone.has(cache, it));
-    let is_unbound = |key: &&ObjectKey| {
-        policy.namespace.as_ref().is_none_or(|it| *it == key.namespace)
-            && templates::is_template(cache, key)
-            && cache.binding(key).is_none()
-    };
-    // The binding of an object from the same file may still be on its way.
-    let has_no_policy = |key: &ObjectKey| {
-        cache.value(key).is_some_and(|object| policies::follow(&all, &object, None).0.is_none())
-    };
-    let mut unbound = keys.iter().filter(is_unbound).take(MAX_CHECKED);
-    let is_doubtful = !is_used && (!expects_objects || unbound.any(has_no_policy));
+    let is_doubtful =
+        !is_used && (!expects_objects || misses_waiting_object(policy, policies, cache));
     is_doubtful.then(|| nothing.to_owned())
 }
 
+/// Whether an object of the policy's kinds would still have no policy.
+fn misses_waiting_object(policy: &Policy, policies: &Policies, cache: &Cache) -> bool {
+    let selectors = &policy.spec.resource_selectors;
+    let is_near = |key: &ObjectKey| {
+        policy.namespace.as_ref().is_none_or(|it| *it == key.namespace)
+            && selectors.iter().any(|it| it.kind == "*" || it.kind == key.kind)
+            && templates::is_template(cache, key)
+    };
+    let has_no_policy = |key: &ObjectKey| {
+        cache.value(key).is_some_and(|it| policies.follow_after(policy, &it, None).is_none())
+    };
+    policies.followers.without_policy(is_near, MAX_CHECKED).iter().any(has_no_policy)
+}
+
 /// The other policy that has placed an object and keeps it.
-fn holder(policy: &Policy, all: &PolicyIndex, object: &Value, cache: &Cache) -> Option<Policy> {
+fn holder(policy: &Policy, all: &Policies, object: &Value, cache: &Cache) -> Option<Policy> {
     let binding = cache.binding(&ObjectKey::of(object))?;
     let recorded = recorded_policy(&binding, object)?;
     let id = |it: &Policy| (it.namespace.clone(), it.name.clone());
-    let holder = policies::follow(all, object, Some(recorded)).0.filter(|it| id(it) != id(policy));
+    let holder = all.follow_after(policy, object, Some(recorded)).filter(|it| id(it) != id(policy));
     // A policy for `*` is meant to leave objects to the policies that name their kinds.
     let names_kind = |it: &Policy| policies::names_kind_of(it, object);
     holder.filter(|it| names_kind(policy) || !names_kind(it))

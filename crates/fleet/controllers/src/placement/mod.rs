@@ -150,7 +150,7 @@ impl PlacementController {
             seen.moving.dns_waits = dns::observe(&self.hub, &seen);
         }
         if seen.policy.is_none() && seen.binding.is_none() {
-            self.policies.followers.remove(key);
+            self.policies.followers.remove(key, seen.template.is_some());
         } else {
             let policy = place::sole_policy(
                 seen.policy.as_ref(),

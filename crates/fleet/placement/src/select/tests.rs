@@ -215,7 +215,7 @@ proptest! {
             let last = held.as_ref().map(|(namespace, name)| LastPolicy { namespace: namespace.as_deref(), name, is_of_earlier_release: false });
             index.follow(&web(), last).map(name_of)
         };
-        let first = follow(index.policies().get(held).map(name_of));
+        let first = follow(index.policies().nth(held).map(name_of));
         prop_assert_eq!(first.is_some(), !policies.is_empty());
         prop_assert_eq!(follow(first.clone()), first);
     }

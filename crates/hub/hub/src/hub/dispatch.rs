@@ -27,7 +27,7 @@ use kogge_state::{
     deleted,
     kinds::is_cluster,
     limits::changes_limits,
-    overrides::{Overrides, may_affect},
+    overrides::{self, Overrides},
     policies::{Policies, is_propagation_policy},
     reach,
     reports::{ReportEvent, ReportEvents},
@@ -187,10 +187,7 @@ impl Dispatch {
         } else {
             self.policies.affected_by_cluster(cache, [before, self.cluster(key).as_ref()])
         };
-        some.unwrap_or_else(|| {
-            let all = templates::all(&self.hub.cache).into_iter();
-            all.filter(|it| key.namespace.is_empty() || it.namespace == key.namespace).collect()
-        })
+        some.unwrap_or_else(|| templates::in_namespace(cache, &key.namespace))
     }
 
     fn cluster(&self, key: &ObjectKey) -> Option<Cluster> {
@@ -214,9 +211,9 @@ impl Dispatch {
         if changed.is_empty() {
             return;
         }
-        let mut templates = templates::all(&self.hub.cache);
-        templates.retain(|template| changed.iter().any(|it| may_affect(it, template)));
-        self.send(Signal::Content(&templates));
+        let of_one = |policy| overrides::affected_templates(&self.hub.cache, policy);
+        let templates: BTreeSet<ObjectKey> = changed.into_iter().flat_map(of_one).collect();
+        self.send(Signal::Content(&Vec::from_iter(templates)));
     }
 
     /// Enqueues the templates that may get another revision of their staged rollout.

@@ -144,7 +144,8 @@ impl RolloutController {
     /// The Kustomizations and HelmReleases of a rollout that have instances, or switch to them.
     fn parents(&self, rollout: &Rollout) -> Vec<(ObjectKey, Value)> {
         let cache = &self.hub.cache;
-        let keys = cache.keys(|(group, kind)| policies::is_parent_kind(group, kind)).into_iter();
+        let keys =
+            cache.keys_named(policies::is_parent_kind, &rollout.key.namespace, "").into_iter();
         let stored = keys.filter(|it| rollout.covers(it)).filter_map(|it| cache.value(&it));
         let is_own = |(key, parent): &(ObjectKey, Value)| {
             self.hub.rollouts.of(key, Some(parent)).is_some_and(|it| it.key == rollout.key)
@@ -163,7 +164,7 @@ impl RolloutController {
         let mut templates = BTreeSet::new();
         let mut dependencies = BTreeSet::new();
         let mut owners = BTreeSet::new();
-        let mut covered = templates::all(cache);
+        let mut covered = templates::in_namespace(cache, &rollout.key.namespace);
         covered.retain(|it| rollout.covers(it));
         // A Job may belong to the rollout by the owner of an earlier template.
         covered.sort_by_key(runs_once);

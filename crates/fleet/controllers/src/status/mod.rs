@@ -1,7 +1,7 @@
 //! Writes the reports of clusters into the statuses of templates and bindings.
 //!
 //! Reading order: `observe` collects the input, and [`decide`] computes the two statuses, with
-//! `report` for the part of each cluster, and `interpreted` for custom workloads. `pace` limits how often they are written, and `arrival`
+//! `report` for the part of each cluster, and `interpreted` for custom workloads. `pace` and `restless` limit how often they are written, and `arrival`
 //! tracks changes that are still on their way to clusters. This file runs them.
 //!
 //! Reports come in bursts. Each template is written at most once a second, less often while many
@@ -13,6 +13,7 @@ mod interpreted;
 mod observe;
 mod pace;
 mod report;
+mod restless;
 mod services;
 mod target;
 
@@ -271,6 +272,12 @@ impl Controller for StatusController {
             return Ok(arriving);
         }
         let plan = decide(&seen);
+        if restless::has_only_new_times(key, &seen, &plan) {
+            let mut pace = locks::lock(&self.pace);
+            if let Some(wait) = pace.postpone(key, seen.targets.len(), Instant::now()) {
+                return Ok(Some(arriving.map_or(wait, |it| it.min(wait))));
+            }
+        }
         if plan.template.is_some() || plan.binding.is_some() || turn.is_some() {
             locks::lock(&self.pace).record_write(key, seen.targets.len(), Instant::now());
         }

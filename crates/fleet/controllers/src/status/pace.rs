@@ -12,6 +12,8 @@ use std::{
 use kogge_model::ObjectKey;
 use tokio::time::Instant;
 
+use super::restless;
+
 /// The shortest time between two writes of one template.
 const PACE: Duration = Duration::from_secs(1);
 
@@ -26,6 +28,8 @@ const FOR_EACH_CLUSTER: Duration = Duration::from_millis(2);
 #[derive(Default)]
 pub(super) struct Pace {
     written: HashMap<ObjectKey, Instant>,
+    /// The time since which a write without news is postponed.
+    postponed: HashMap<ObjectKey, Instant>,
     /// Templates that changed since `since`.
     changed: HashSet<ObjectKey>,
     /// The number of templates that changed in the second before `since`.
@@ -45,7 +49,25 @@ impl Pace {
         (last + between).checked_duration_since(now).filter(|it| !it.is_zero())
     }
 
+    /// Returns the time until a status in which only times have changed is written.
+    pub fn postpone(
+        &mut self,
+        template: &ObjectKey,
+        clusters: usize,
+        now: Instant,
+    ) -> Option<Duration> {
+        let since = *self.postponed.entry(template.clone()).or_insert(now);
+        // The run has cost as much as one with a write.
+        self.record_run(template, clusters, now);
+        (since + restless::INTERVAL).checked_duration_since(now).filter(|it| !it.is_zero())
+    }
+
     pub fn record_write(&mut self, template: &ObjectKey, clusters: usize, now: Instant) {
+        self.postponed.remove(template);
+        self.record_run(template, clusters, now);
+    }
+
+    fn record_run(&mut self, template: &ObjectKey, clusters: usize, now: Instant) {
         let further = clusters.saturating_sub(FREE_CLUSTERS);
         let pause = FOR_EACH_CLUSTER * u32::try_from(further).unwrap_or_default();
         self.written.insert(template.clone(), now + pause);
@@ -53,6 +75,7 @@ impl Pace {
 
     pub fn forget(&mut self, template: &ObjectKey) {
         self.written.remove(template);
+        self.postponed.remove(template);
         self.changed.remove(template);
     }
 

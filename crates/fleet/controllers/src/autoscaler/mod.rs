@@ -130,6 +130,8 @@ impl Controller for AutoscalerController {
     const NAME: &'static str = "autoscaler";
     const PAUSED_IN_RECOVERY: bool = true;
     const CONCURRENCY: usize = 1;
+    /// Each run reads all clusters, so their reports are gathered.
+    const DEBOUNCE: Duration = Duration::from_millis(500);
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;

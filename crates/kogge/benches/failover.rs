@@ -146,13 +146,16 @@ impl Clients {
         Ok(())
     }
 
-    /// Waits until each move has an event for its template and one for the cluster.
+    /// Waits until each move has an event for its template, and counts in that of the cluster.
     async fn events(&self, templates: usize, since: Instant) -> anyhow::Result<()> {
         let events = Resource::events();
         for (what, namespace) in [("templates", "shop"), ("cluster", "default")] {
             let count = async || {
                 let all = self.hub.list(&events, namespace, "").await?;
-                Ok::<_, anyhow::Error>(all.iter().filter(|it| it["reason"] == "FailedOver").count())
+                let moves = all.iter().filter(|it| it["reason"] == "FailedOver");
+                Ok::<_, anyhow::Error>(usize::try_from(
+                    moves.map(|it| object::count(it, "/count")).sum::<i64>(),
+                )?)
             };
             let all =
                 self.until("each move has an event", async || Ok(count().await? == templates));

@@ -144,11 +144,14 @@ fn workloads_leave_a_dead_cluster_and_never_run_twice() {
     hub.member("member2").get("deploy web -n shop");
 
     let moved = "moved from member2 to member1 (+1), member3 (+1)";
-    for (namespace, about) in [("shop", "Deployment/web"), ("default", "Cluster/member2")] {
-        let events = hub.shows(["get", "events", "-n", namespace, "-o", MOVES], moved);
-        let line = events.lines().find(|it| it.contains(moved)).unwrap_or_default();
-        assert!(line.starts_with(&format!("FailedOver {about}: ")), "{events}");
-    }
+    hub.shows(
+        ["get", "events", "-n", "shop", "-o", MOVES],
+        &format!("FailedOver Deployment/web: {moved}"),
+    );
+    hub.shows(
+        ["get", "events", "-n", "default", "-o", MOVES],
+        "FailedOver Cluster/member2: a workload has",
+    );
     let why = wait_until(SOON, "kogge why shows the move", || {
         Some(hub.why("deploy/web", "shop")).filter(|it| it.contains("was moved away"))
     });

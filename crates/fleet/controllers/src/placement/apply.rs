@@ -58,14 +58,16 @@ pub(super) async fn apply(
         }
         Effect::RecordMove { from, message, is_drain } => {
             let reason = if is_drain { MOVED_FOR_DRAIN } else { FAILED_OVER };
-            let cluster = cluster_key(&from);
-            let about = format!("{key}: {message}");
-            let events = [(seen.template.clone(), message), (hub.cache.value(&cluster), about)];
-            for (object, message) in events {
-                if let Some(object) = object {
-                    let event = Event::about(&object, !is_drain, reason, message);
-                    hub.events.record_reliably(event).await;
-                }
+            if let Some(template) = &seen.template {
+                let event = Event::about(template, !is_drain, reason, message);
+                hub.events.record_reliably(event).await;
+            }
+            // All moves have the same text, so the cluster has one Event that counts them.
+            if let Some(cluster) = hub.cache.value(&cluster_key(&from)) {
+                let message = "a workload has moved away; `kogge failover status` lists all".into();
+                hub.events
+                    .record_reliably(Event::about(&cluster, !is_drain, reason, message))
+                    .await;
             }
         }
     }

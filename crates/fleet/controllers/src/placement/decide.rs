@@ -119,6 +119,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
     let decision = explain(seen, template, policy, older.as_ref(), &decided);
     let mut effects: Vec<Effect> =
         write(seen, template, policy, older, &decided).into_iter().collect();
+    let moves = moved(seen.binding.as_ref(), &decided.targets);
     if !decision.scheduled {
         let message = decision.message.clone();
         effects.push(Effect::RecordEvent {
@@ -126,7 +127,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
             reason: reason::SCHEDULE_BINDING_FAILED,
             message,
         });
-    } else if !effects.is_empty() {
+    } else if !effects.is_empty() && moves.is_empty() {
         let message = decision.message.clone();
         effects.push(Effect::RecordEvent {
             warning: false,
@@ -135,7 +136,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         });
     }
     effects.extend(notices(seen, template, policy));
-    effects.extend(moved(seen.binding.as_ref(), &decided.targets));
+    effects.extend(moves);
     let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
     if let Some(new) = decided.capacity_move.filter(|it| Some(it) != last) {
         let reason = REPLICAS_MOVED;

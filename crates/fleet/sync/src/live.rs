@@ -15,9 +15,10 @@ use kogge_model::{
     },
 };
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
+    canonical,
     fault::Fault,
     health::{self, Health, State},
     ownership::is_custom,
@@ -69,6 +70,34 @@ pub struct LiveReport {
     pub stamp: String,
     /// The workloads, and all other objects that are not healthy. The worst come first.
     pub objects: Vec<LiveObject>,
+    /// The result of [`Fingerprint::of_all`] for the entries that exist. `None` while the agent cannot read
+    /// one of them, and for older agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<Fingerprint>,
+}
+
+/// A hash of objects that changes with all but their status. The hub and the agent must compute the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint(u64);
+
+impl Fingerprint {
+    /// It needs only the object's metadata.
+    pub fn of(live: &Value) -> Self {
+        let metadata = &live["metadata"];
+        let writes = items(live, "/metadata/managedFields").iter();
+        let writes: Vec<_> = writes.filter(|it| it["subresource"] != "status").collect();
+        // Two writes of one manager within a second have equal entries.
+        let version = metadata.get("generation").unwrap_or(&metadata["resourceVersion"]);
+        let content =
+            json!([metadata["uid"], version, metadata["labels"], metadata["annotations"], writes]);
+        let hash = canonical::hash(&canonical::bytes(&content));
+        Self(u64::from_str_radix(&hash[..16], 16).unwrap_or_default())
+    }
+
+    /// The order of the objects does not matter.
+    pub fn of_all(each: impl IntoIterator<Item = Self>) -> Self {
+        Self(each.into_iter().fold(0, |sum, it| sum.wrapping_add(it.0)))
+    }
 }
 
 /// The labels with the name and the namespace of an object's owner, which has this kind.

@@ -188,6 +188,7 @@ pub struct Context {
     pub clients: Clients,
     pub restored: Restored,
     pub removals: Requests,
+    pub checks: crate::destination::untouched::Checks,
     /// For each writer of instances, the objects whose existence decides on their references.
     pub references: Mutex<Links>,
     /// For each instance that is not healthy, the message of its last event about that.
@@ -198,7 +199,7 @@ pub type Shared = Arc<Context>;
 
 impl Context {
     pub fn new(engine: Engine, tenants: Tenants, fleet: Box<dyn Fleet>) -> Arc<Self> {
-        let (creations, clients, restored, references, announced) = Default::default();
+        let (creations, clients, restored, checks, references, announced) = Default::default();
         Arc::new(Self {
             engine,
             tenants,
@@ -207,6 +208,7 @@ impl Context {
             clients,
             restored,
             removals: Requests::default(),
+            checks,
             references,
             announced,
         })

@@ -17,7 +17,7 @@ use kogge_flux_removal::{self as removal, applied::Run};
 use kogge_flux_sources::on_cluster;
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object};
-use kogge_owners::ignore::IgnoreRules;
+use kogge_owners::{ignore::IgnoreRules, owner::Owner};
 use kogge_sync::{canonical, gate::Change};
 use serde_json::Value;
 
@@ -27,7 +27,7 @@ use super::{
     decide::{Attempt, Outcome, PRUNE_FAILED},
     history::Details,
     inventory::grown,
-    omissions, prune, spec, waiting,
+    omissions, prune, spec, untouched, waiting,
 };
 
 const RECONCILIATION_FAILED: &str = "ReconciliationFailed";
@@ -44,7 +44,16 @@ pub(super) struct Version<'a> {
     pub is_repeated: bool,
     /// The result of [`prune::is_unchanged`].
     pub is_unchanged: bool,
+    /// The result of [`untouched::is_untouched`].
+    pub is_untouched: bool,
     pub rules: Arc<HealthRules>,
+}
+
+/// The way of a render to its place. An Application has a sync.
+#[allow(clippy::large_enum_variant, reason = "an attempt has only one")]
+enum Way {
+    Apply(IgnoreRules),
+    Sync(Rules),
 }
 
 /// A revision whose objects are all applied.
@@ -126,14 +135,54 @@ impl KustomizationController {
         let is_unchanged = prune::is_unchanged(kustomization, &revision, !self.memory.has(me));
         let to = self.with_cause(to, kustomization, &revision, &rendered).await;
         let to = to.delivering(rendered.iter().map(|it| &it.value));
-        let revision = &revision;
-        let version =
-            Version { revision, rendered: &rendered, omitted, is_repeated, is_unchanged, rules };
-        if let Some(application) = application {
-            return Box::pin(self.sync(to, kustomization, object, version, application)).await;
+        let version = Version {
+            revision: &revision,
+            rendered: &rendered,
+            omitted,
+            is_repeated,
+            is_unchanged,
+            is_untouched: false,
+            rules,
+        };
+        let way = application.map_or(Way::Apply(ignore), Way::Sync);
+        Box::pin(self.deliver(to, kustomization, object, version, way)).await
+    }
+
+    /// Applies a render or syncs it, and keeps the record of the last check.
+    async fn deliver(
+        &self,
+        to: Destination,
+        kustomization: &Kustomization,
+        object: &Value,
+        mut version: Version<'_>,
+        way: Way,
+    ) -> Result<Attempt, Error> {
+        let me = to.owner();
+        let owner = Owner::of(object.clone());
+        let inputs = to.cluster().and_then(|_| to.inputs_of(&owner, &digest(version.rendered)));
+        if let Some(inputs) = &inputs {
+            let policy = if let Way::Sync(rules) = &way { Some(&rules.policy) } else { None };
+            version.is_untouched =
+                untouched::is_untouched(&to, &owner, inputs, policy, version.is_repeated).await;
         }
-        let applier = Applier { ignore, ..self.applier(me, kustomization, object, to, revision) };
-        self.apply_version(&applier, object, &version).await
+        let is_untouched = version.is_untouched;
+        if !is_untouched {
+            self.hub.checks.forget(me);
+        }
+        let attempt = match way {
+            Way::Sync(rules) => {
+                self.sync(to.clone(), kustomization, object, version, rules).await?
+            }
+            Way::Apply(ignore) => {
+                let applier = self.applier(me, kustomization, object, to.clone(), version.revision);
+                let applier = Applier { ignore, is_untouched, ..applier };
+                self.apply_version(&applier, object, &version).await?
+            }
+        };
+        if let Some(inputs) = inputs.filter(|_| !is_untouched) {
+            self.record_check(&to, kustomization, &attempt, inputs);
+        }
+        Ok(Attempt { is_untouched, ..attempt })
     }
 
     /// Applies all objects, prunes, and checks the health.
@@ -254,13 +303,7 @@ async fn record(
             && flux::InstanceStage::of_metadata(&owner.metadata)
                 .is_none_or(|it| it.unstaged.is_empty())
     });
-    let digest = known.map_or_else(
-        || {
-            let all: Vec<u8> = rendered.iter().flat_map(|it| content(&it.value)).collect();
-            canonical::hash(&all)
-        },
-        |last| last.digest.clone(),
-    );
+    let digest = known.map_or_else(|| digest(rendered), |last| last.digest.clone());
     let run = Run { owner, request, revision: revision.to_owned(), digest };
     let mut objects = Vec::new();
     if run.is_change() && to.cluster().is_some() {
@@ -269,6 +312,10 @@ async fn record(
         objects.extend(located.into_iter().flatten().map(|(_, manifest)| manifest));
     }
     run.record(to, &objects).await
+}
+
+fn digest(rendered: &[RenderedObject]) -> String {
+    canonical::hash(&rendered.iter().flat_map(|it| content(&it.value)).collect::<Vec<u8>>())
 }
 
 /// The bytes of an object without its stage, which changes with each commit.

@@ -50,6 +50,8 @@ pub(super) struct Attempt {
     /// The objects that the Kustomization owns after the attempt. `None` if they did not change.
     pub inventory: Option<Vec<InventoryEntry>>,
     pub approval: Approval,
+    /// The attempt has neither read nor changed an object on its cluster.
+    pub is_untouched: bool,
     /// The new `status.clusterLabels`.
     pub cluster_labels: Option<ClusterLabels>,
     /// The new `status.applied`, if all objects are applied.
@@ -134,6 +136,7 @@ impl Attempt {
             recheck: None,
             inventory: None,
             approval: Approval::Stays,
+            is_untouched: false,
             applied: None,
             open_request: None,
             cluster_labels: None,

@@ -4,7 +4,7 @@
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals` and `memory`
 //! those of an object. `build` reads Git, with `application` for Argo CD, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
-//! `turns` decide which changes start an attempt, and `decide` the time until the next one.
+//! `turns` decide which changes start an attempt, `untouched` whether it reads the cluster, and `decide` the time until the next one.
 //! `pruning` carries out `prune` with `elsewhere`, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
 //! `syncing` has the waves and the hooks of an Application. `root` reads the settings that Git has for a root, and `omissions` with `unknown_fields` leaves parts out.
 
@@ -43,6 +43,7 @@ mod trial;
 mod triggers;
 mod turns;
 mod unknown_fields;
+mod untouched;
 mod waiting;
 
 use std::{
@@ -62,7 +63,7 @@ use kogge_flux_core::{
     artifacts::git::Git,
     caveats,
     context::Shared,
-    destination::{Clients, Destination, Place},
+    destination::{Clients, Destination, Place, untouched::with_jitter},
     live,
     rules::placeable::{self, Before},
     system_objects,
@@ -83,7 +84,7 @@ use tokio::time::Instant;
 use self::{
     apply::{Applier, Scope},
     changes::PendingChanges,
-    decide::{Attempt, requeue_after},
+    decide::{Attempt, Outcome, requeue_after},
     inventory::entries,
     memory::Memory,
     prune::Approval,
@@ -203,6 +204,8 @@ impl KustomizationController {
         self.spend_approvals(key, kustomization, &attempt).await?;
         let again =
             caveats::next_run(&attempt.caveats, requeue_after(&kustomization.spec, &attempt));
+        let is_interval = !makes_templates && matches!(attempt.outcome, Outcome::Applied { .. });
+        let again = if is_interval { with_jitter(key, again) } else { again };
         let again = prune_pause.map_or(again, |pause| again.min(pause));
         let is_recovering = self.hub.recovery.is_active();
         Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
@@ -243,6 +246,7 @@ impl KustomizationController {
             ignore: IgnoreRules::default(),
             application: None,
             scope: Scope::Whole,
+            is_untouched: false,
             already_applied,
             is_same_revision: kustomization.status.last_attempted_revision == revision,
             departed: OnceLock::new(),
@@ -326,6 +330,7 @@ impl Controller for KustomizationController {
             locks::lock(&self.roots_since).remove(key);
             self.triggers.await_health(key, &[]);
             self.memory.forget_all(key);
+            self.hub.checks.forget(key);
             self.hub.creations.release(key);
             self.changes.clear(key);
             kogge_argo_render::Store::forget(&self.git.charts, key);

@@ -147,6 +147,11 @@ impl Memory {
         locks::lock(&self.sharers).get(object).cloned().unwrap_or_default()
     }
 
+    /// Whether another Kustomization has taken one of its objects.
+    pub fn has_rivals(&self, me: &ObjectKey) -> bool {
+        locks::lock(&self.applied).get(me).is_some_and(|all| all.values().any(LastApply::has_rival))
+    }
+
     /// Whether the Kustomization has applied anything since the hub started.
     pub fn has(&self, me: &ObjectKey) -> bool {
         locks::lock(&self.applied).contains_key(me)

@@ -62,7 +62,12 @@ impl KustomizationController {
             self.hub.events.record(event(false, reason::PROGRESSING, message));
         }
         if let Some((warning, reason, message)) = plan.event {
-            self.hub.events.record(event(warning, reason, message).as_commit_status());
+            let event = event(warning, reason, message).as_commit_status();
+            if attempt.is_untouched && reason == reason::RECONCILIATION_SUCCEEDED {
+                self.hub.events.announce(event);
+            } else {
+                self.hub.events.record(event);
+            }
         }
         Ok(())
     }

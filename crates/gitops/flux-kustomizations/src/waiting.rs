@@ -86,7 +86,9 @@ impl KustomizationController {
             Health::NotChecked | Health::Healthy => {
                 waiting.remove(me);
                 self.triggers.await_health(me, &[]);
-                let checked = found == Health::Healthy;
+                // The agent has vouched for the objects that were not read.
+                let checked =
+                    found == Health::Healthy || kustomization.spec.wait && done.has_unread;
                 return Ok(Attempt::of(revision, Outcome::Applied { checked }));
             }
             Health::Failed(message) => (true, message),

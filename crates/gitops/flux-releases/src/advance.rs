@@ -1,8 +1,8 @@
 //! The step of a release on which no Helm runs: it observes, decides, and starts the next action.
 
-use kogge_api::{condition, flux::DriftMode};
+use kogge_api::condition;
 use kogge_engine::runner::Requeue;
-use kogge_flux_core::{caveats, stages};
+use kogge_flux_core::{caveats, destination::untouched::with_jitter, stages};
 use kogge_flux_removal::{self as removal};
 use kogge_release::{Action, Carried, Stored};
 
@@ -28,13 +28,14 @@ impl ReleaseController {
             stored.inputs = Some(String::new());
         }
         let mut plan = self.decide(subject, Some(&inputs), &storage, &[]);
-        if plan.is_settled()
-            && subject.it.spec.drift_detection.mode != DriftMode::Disabled
-            && let Some(stored) = &storage.latest
-        {
-            let drift = self.drift(subject, stored, &inputs.ignored, None).await;
+        let mut is_untouched = false;
+        if let Some(stored) = storage.latest.as_ref().filter(|_| plan.is_settled()) {
+            let drift = self.check_objects(subject, stored, &inputs.ignored).await;
             let drift = drift.map_err(|why| state_error(&why))?;
-            plan = self.decide(subject, Some(&inputs), &storage, &drift);
+            is_untouched = drift.is_none();
+            if let Some(drift) = drift.filter(|it| !it.is_empty()) {
+                plan = self.decide(subject, Some(&inputs), &storage, &drift);
+            }
         }
         self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
         if let Some(stored) =
@@ -57,7 +58,9 @@ impl ReleaseController {
             && stored.status == "deployed"
             && (plan.action.is_none() || held.is_some())
         {
-            objects::publish(subject, stored, &inputs.ignored).await?;
+            if !is_untouched {
+                objects::publish(subject, stored, &inputs.ignored).await?;
+            }
             if let Some(carried) = carried.filter(|_| held.is_none()) {
                 children::write(subject, &carried, &mut plan.status).await?;
             }
@@ -82,7 +85,9 @@ impl ReleaseController {
         let conditions = &mut plan.status.conditions;
         let now = (self.hub.now)();
         plan.status.stage = stages::report(conditions, &subject.it.metadata, &inputs.revision, now);
+        let is_interval = plan.is_settled() && subject.to.is_remote();
         let again = Box::pin(self.apply(subject, plan, Some(inputs), &storage)).await?;
+        let again = again.map(|it| if is_interval { with_jitter(&subject.key, it) } else { it });
         let again = again.map(|it| caveats::next_run(&found, it));
         let pause = has_leftovers.then(|| {
             let is_waiting = self.hub.removals.is_waiting(&subject.key);

@@ -274,6 +274,7 @@ impl Controller for ReleaseController {
         let Some((object, mut it)) = self.read(key) else {
             self.runs.remove(key);
             self.renders.remove(key);
+            self.hub.checks.forget(key);
             self.hub.creations.release(key);
             locks::lock(&self.waits).remove(key);
             return Ok(None);

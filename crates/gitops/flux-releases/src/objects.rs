@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kogge_api::{
-    flux::{HelmRelease, Instance, Inventory, InventoryEntry},
+    flux::{DriftMode, HelmRelease, Instance, Inventory, InventoryEntry},
     placing::origin,
 };
 use kogge_client::{Apply, Client, Error};
@@ -12,6 +12,7 @@ use kogge_flux_core::{
     destination::{Admitted, Destination},
     reader::Reader,
 };
+use kogge_flux_sources::on_cluster::is_unasked;
 use kogge_model::{
     ObjectKey, Resource, object,
     text::first_lines,
@@ -23,7 +24,7 @@ use kogge_owners::{
 };
 use kogge_release::{GROUP, Stored, crds::Policy};
 use kogge_sync::{gate::Change, inventory::Id, ownership::HELM_MANAGER as MANAGER};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{ReleaseController, Subject, children, rivals::is_taken};
@@ -93,6 +94,36 @@ impl ReleaseController {
             }
         }
         Ok(created)
+    }
+
+    /// The drift of a settled release, if it asks for that check. `None` if an earlier check still holds.
+    pub(super) async fn check_objects(
+        &self,
+        subject: &Subject,
+        stored: &Stored,
+        ignored: &IgnoreRules,
+    ) -> Result<Option<Vec<String>>, String> {
+        let Subject { key, to, it, object, .. } = subject;
+        let mode = it.spec.drift_detection.mode;
+        if mode == DriftMode::Disabled {
+            return Ok(Some(Vec::new()));
+        }
+        let content = json!([stored.version, it.status.history.first()]).to_string();
+        let inputs = to.inputs_of(&subject.owner(), &content);
+        if inputs.as_ref().is_some_and(|it| is_unasked(object) && to.is_untouched(it))
+            && (mode == DriftMode::Warn || to.is_still_published(Duration::ZERO).await)
+        {
+            return Ok(None);
+        }
+        self.hub.checks.forget(key);
+        // The record must not be newer than the check, or it could have a change that the check has missed.
+        let keys: Vec<ObjectKey> = subject.owner().objects().collect();
+        let is_loaded = inputs.is_some() && to.load(keys.clone()).await.is_ok();
+        let drift = self.drift(subject, stored, ignored, None).await?;
+        if let Some(inputs) = inputs.filter(|_| is_loaded && drift.is_empty()) {
+            to.record_check(inputs, keys.into_iter());
+        }
+        Ok(Some(drift))
     }
 
     /// Returns a line for each object that differs from a revision. With a `corrector`, applies it.

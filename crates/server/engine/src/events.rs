@@ -199,6 +199,11 @@ impl Recorder {
         }
     }
 
+    /// Gives an event only to the Alerts. It is for news that the object's status has too.
+    pub fn announce(&self, mut event: Event) {
+        self.forward(&mut event);
+    }
+
     /// Queues an event that must not be lost. Waits while the queue is full.
     pub async fn record_reliably(&self, mut event: Event) {
         self.forward(&mut event);

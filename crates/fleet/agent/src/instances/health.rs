@@ -15,7 +15,7 @@ use kogge_model::{ObjectKey, object};
 use kogge_sync::{
     fault::{Availability, Fault},
     inventory,
-    live::{LiveReport, MAX_LISTED, Watchlist, may_vanish, owner_labels},
+    live::{Fingerprint, LiveReport, MAX_LISTED, Watchlist, may_vanish, owner_labels},
     ownership::is_custom,
 };
 use serde_json::Value;
@@ -271,6 +271,7 @@ impl Monitored {
         failures: &Failures,
         now: Timestamp,
     ) -> LiveReport {
+        let fingerprint = fingerprint(&objects);
         let mut listed = Vec::new();
         for (key, found) in objects {
             let mut judged = match found {
@@ -299,7 +300,7 @@ impl Monitored {
         }
         listed.sort_by(|a, b| (b.health, &a.id).cmp(&(a.health, &b.id)));
         listed.truncate(MAX_LISTED);
-        LiveReport { stamp: self.list.stamp.clone(), objects: listed }
+        LiveReport { stamp: self.list.stamp.clone(), objects: listed, fingerprint }
     }
 
     async fn verdict(
@@ -327,6 +328,18 @@ impl Monitored {
         };
         it.verdict.insert(verdict).clone()
     }
+}
+
+fn fingerprint(objects: &[(ObjectKey, Found)]) -> Option<Fingerprint> {
+    let mut each = Vec::new();
+    for (_, found) in objects {
+        match found {
+            Found::Object(seen) => each.push(seen.fingerprint),
+            Found::Expired(_) | Found::Missing => {}
+            Found::Forbidden(_) | Found::Failed(_) => return None,
+        }
+    }
+    Some(Fingerprint::of_all(each))
 }
 
 fn parse(json: &str) -> Value {

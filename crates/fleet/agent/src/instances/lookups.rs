@@ -129,5 +129,5 @@ async fn read(client: &Client, key: &ObjectKey) -> Result<Seen, Error> {
     if is_reported(&key.group, &key.kind) {
         return client.get(&resource, &key.namespace, &key.name).await.map(Seen::of);
     }
-    client.get_metadata(&resource, &key.namespace, &key.name).await.map(|_| Seen::default())
+    client.get_metadata(&resource, &key.namespace, &key.name).await.map(|it| Seen::of_metadata(&it))
 }

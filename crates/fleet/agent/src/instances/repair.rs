@@ -18,6 +18,7 @@ use kogge_sync::{
     abandoned::PREFIX,
     applied::{AppliedSet, LABEL},
     gate::{Change, Request},
+    live::Fingerprint,
 };
 use serde_json::Value;
 use tokio::{
@@ -55,14 +56,13 @@ const INVALID: &str =
 
 /// The cluster's refusal for each object that cannot be restored.
 pub(super) type Failures = BTreeMap<ObjectKey, String>;
-/// An object's key, and a hash that changes with all but its status.
-type Seen = (ObjectKey, String);
+type Seen = (ObjectKey, Fingerprint);
 /// The name of a Secret, and its objects.
 type Listed = (String, Vec<(ObjectKey, Watched)>);
 
 struct Tracked {
     watched: Watched,
-    seen: String,
+    seen: Option<Fingerprint>,
     due: Option<Instant>,
     failures: u32,
     refusal: Option<String>,
@@ -75,10 +75,10 @@ impl Tracked {
         self.due.get_or_insert(now + self.repairs.wait(now).unwrap_or(GATHER));
     }
 
-    /// `seen` is empty for a missing object.
-    fn observe(&mut self, seen: &str) {
-        if self.seen != seen || seen.is_empty() {
-            seen.clone_into(&mut self.seen);
+    /// `None` stands for a missing object.
+    fn observe(&mut self, seen: Option<Fingerprint>) {
+        if self.seen != seen || seen.is_none() {
+            self.seen = seen;
             self.check_soon();
         }
     }
@@ -146,14 +146,8 @@ impl Sets {
         let mut before = self.0.remove(&name).unwrap_or_default();
         let track = |(key, watched): (ObjectKey, Watched)| {
             let repairs = before.remove(&key).map(|it| it.repairs).unwrap_or_default();
-            let mut tracked = Tracked {
-                watched,
-                seen: String::new(),
-                due: None,
-                failures: 0,
-                refusal: None,
-                repairs,
-            };
+            let mut tracked =
+                Tracked { watched, seen: None, due: None, failures: 0, refusal: None, repairs };
             tracked.check_soon();
             (key, tracked)
         };
@@ -167,15 +161,15 @@ impl Sets {
                 for (key, tracked) in
                     self.0.values_mut().flatten().filter(|(_, tracked)| tracked.watched == *watched)
                 {
-                    tracked.observe(listed.get(key).map_or("", String::as_str));
+                    tracked.observe(listed.get(key).copied());
                 }
                 return;
             }
-            WatchEvent::Applied(it) => it,
-            WatchEvent::Deleted((key, _)) => (key, String::new()),
+            WatchEvent::Applied((key, seen)) => (key, Some(seen)),
+            WatchEvent::Deleted((key, _)) => (key, None),
             WatchEvent::Broken(_) => return,
         };
-        self.0.values_mut().filter_map(|it| it.get_mut(&key)).for_each(|it| it.observe(&seen));
+        self.0.values_mut().filter_map(|it| it.get_mut(&key)).for_each(|it| it.observe(seen));
     }
 
     fn all(&self) -> impl Iterator<Item = &Tracked> {

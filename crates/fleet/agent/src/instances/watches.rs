@@ -15,7 +15,11 @@ use kogge_client::{
     watch::{Scope, WatchEvent},
 };
 use kogge_model::{ObjectKey, backoff::Backoff, locks, object, well_known::DEFINITION_GROUP};
-use kogge_sync::{canonical, live, ownership::is_custom, status::is_reported};
+use kogge_sync::{
+    live::{self, Fingerprint},
+    ownership::is_custom,
+    status::is_reported,
+};
 use serde_json::{Value, json};
 use tokio::{
     sync::{Notify, mpsc},
@@ -39,8 +43,7 @@ const TIMES_TO_LIVE: [&str; 3] = [
 
 /// The apiVersion and the kind of a watch, and the label that its objects have.
 pub(super) type Watched = (String, String, &'static str);
-/// An object's key, and a hash that changes with all but its status.
-pub(super) type Change = (Watched, WatchEvent<(ObjectKey, String)>);
+pub(super) type Change = (Watched, WatchEvent<(ObjectKey, Fingerprint)>);
 
 #[derive(Clone, Copy)]
 pub(super) enum User {
@@ -55,6 +58,7 @@ pub(super) struct Seen {
     pub json: Option<Arc<str>>,
     /// The uid and the generation.
     pub version: (String, i64),
+    pub fingerprint: Fingerprint,
 }
 
 pub(super) enum State {
@@ -219,11 +223,17 @@ pub(super) fn is_absent(error: &Error) -> bool {
 }
 
 impl Seen {
+    /// For a kind without a status.
+    pub fn of_metadata(live: &Value) -> Self {
+        Self { fingerprint: Fingerprint::of(live), ..Self::default() }
+    }
+
     pub fn of(mut live: Value) -> Self {
         let key = ObjectKey::of(&live);
         if !is_reported(&key.group, &key.kind) {
-            return Self::default();
+            return Self::of_metadata(&live);
         }
+        let fingerprint = Fingerprint::of(&live);
         let version = (object::uid(&live).to_owned(), object::count(&live, "/metadata/generation"));
         live["metadata"].as_object_mut().map(|it| it.remove("managedFields"));
         if !is_custom(&key.group) {
@@ -235,7 +245,7 @@ impl Seen {
         if key.is_definition() || is_settings() {
             live["spec"].take();
         }
-        Self { json: Some(live.to_string().into()), version }
+        Self { json: Some(live.to_string().into()), version, fingerprint }
     }
 }
 
@@ -249,7 +259,7 @@ fn keep_only_images(key: &ObjectKey, live: &mut Value) {
     }
 }
 
-fn for_repair(event: &WatchEvent) -> Option<WatchEvent<(ObjectKey, String)>> {
+fn for_repair(event: &WatchEvent) -> Option<WatchEvent<(ObjectKey, Fingerprint)>> {
     Some(match event {
         WatchEvent::Reset { items, version } => WatchEvent::Reset {
             items: items.iter().map(fingerprint).collect(),
@@ -261,13 +271,6 @@ fn for_repair(event: &WatchEvent) -> Option<WatchEvent<(ObjectKey, String)>> {
     })
 }
 
-fn fingerprint(live: &Value) -> (ObjectKey, String) {
-    let metadata = &live["metadata"];
-    let writes = object::items(live, "/metadata/managedFields").iter();
-    let writes: Vec<_> = writes.filter(|it| it["subresource"] != "status").collect();
-    // Two writes of one manager within a second have equal entries.
-    let version = metadata.get("generation").unwrap_or(&metadata["resourceVersion"]);
-    let content =
-        json!([metadata["uid"], version, metadata["labels"], metadata["annotations"], writes]);
-    (ObjectKey::of(live), canonical::hash(content.to_string().as_bytes()))
+fn fingerprint(live: &Value) -> (ObjectKey, Fingerprint) {
+    (ObjectKey::of(live), Fingerprint::of(live))
 }

@@ -5,7 +5,7 @@
 //! an instance applies are on the hub, so each key chooses its server.
 //!
 //! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate), `inputs` with
-//! `sharing`, `credentials`, `cloud`, `children`, `repair`, `writes`, `abandoned`.
+//! `sharing`, `credentials`, `cloud`, `children`, `repair`, `untouched`, `writes`, `abandoned`.
 
 mod abandoned;
 mod admitted;
@@ -20,6 +20,7 @@ mod open;
 mod repair;
 pub mod sharing;
 mod undo;
+pub mod untouched;
 mod writes;
 
 use std::{collections::BTreeSet, time::Duration};

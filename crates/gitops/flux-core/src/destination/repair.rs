@@ -32,7 +32,7 @@ impl Destination {
     }
 
     /// The digest of the set that the agent has for an owner.
-    async fn published(&self, owner: &ObjectKey) -> Result<Option<String>, Error> {
+    pub(super) async fn published(&self, owner: &ObjectKey) -> Result<Option<String>, Error> {
         let name = secret_name(owner);
         match self.own.get_metadata(&Resource::secrets(), SYSTEM_NAMESPACE, &name).await {
             Ok(it) => Ok(Some(object::annotation(&it, DIGEST).unwrap_or_default().to_owned())),

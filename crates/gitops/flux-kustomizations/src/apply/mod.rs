@@ -79,6 +79,8 @@ pub(super) struct Done {
     pub entries: Vec<InventoryEntry>,
     /// The objects whose health counts.
     pub keys: Vec<ObjectKey>,
+    /// It has further objects, which were not read.
+    pub has_unread: bool,
     /// The objects of Git that the hub leaves out.
     pub left_out: Vec<ObjectKey>,
     /// The revision of the newest object that was written to the hub.
@@ -108,6 +110,8 @@ pub(super) struct Applier<'a> {
     /// Set while an Application syncs.
     pub application: Option<Arc<Rules>>,
     pub scope: Scope,
+    /// The objects on the cluster are as the last attempt has left them, so only those on the hub count.
+    pub is_untouched: bool,
     /// The ids of objects that this Kustomization has already applied at this revision.
     pub already_applied: BTreeSet<&'a str>,
     /// The last attempt had this revision too.
@@ -141,6 +145,11 @@ impl Applier<'_> {
             left_git(self.kustomization, &rendered).iter().filter_map(inventory::key).collect()
         });
         self.check_rights(&items)?;
+        if self.is_untouched {
+            let on_cluster = items.extract_if(.., |it| !self.to.is_on_hub(&it.key));
+            done.entries.extend(on_cluster.map(|it| entry(&it.value)));
+            done.has_unread = !done.entries.is_empty();
+        }
         self.load(&items).await?;
         self.find_ignored(&mut items).await;
         let admitted = self.admit(&items, !late.is_empty()).await.map_err(Refused::Waits)?;

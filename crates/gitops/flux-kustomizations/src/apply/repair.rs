@@ -31,8 +31,10 @@ impl Applier<'_> {
         }
     }
 
+    /// `None` if there is no agent, or if its set stays as it is.
     pub(super) fn applied_set(&self, items: &[Item]) -> Option<AppliedSet> {
-        let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
+        let set = self.to.applied_set(self.me, MANAGER, marks::exemptions());
+        let mut set = set.filter(|_| !self.is_untouched)?;
         if let Some(application) = &self.application {
             if !application.policy.self_heals {
                 return Some(set);

@@ -110,6 +110,7 @@ impl KustomizationController {
         let me = &ObjectKey::of(stored);
         let mut applier = self.applier(me, kustomization, stored, to, version.revision);
         applier.application = Some(rules.clone());
+        applier.is_untouched = version.is_untouched;
         let rendered = Ids::of(&objects);
         let owned = entries(kustomization).iter();
         if render.is_of(&last) && last.phase == Some(SyncPhase::Succeeded) {
@@ -170,6 +171,7 @@ impl<'a> Run<'a> {
                     run::begin(&mut self.hooks.sync, &self.render, self.goes_back, now);
                     self.is_requested = false;
                     self.hooks.applier.already_applied.clear();
+                    self.hooks.applier.is_untouched = false;
                 }
                 Next::Step(step) => self.make(step).await?,
                 Next::Conclude => run::conclude(&mut self.hooks.sync, &self.rules.policy, now),
@@ -219,7 +221,9 @@ impl<'a> Run<'a> {
         if !self.rules.policy.self_heals {
             return self.settle(Scope::Recorded).await;
         }
-        self.applier().create_namespace(self.version.rendered, Change::Repair).await?;
+        if !self.applier().is_untouched {
+            self.applier().create_namespace(self.version.rendered, Change::Repair).await?;
+        }
         self.settle(Scope::Whole).await
     }
 

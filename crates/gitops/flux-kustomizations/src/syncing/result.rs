@@ -121,7 +121,7 @@ impl Run<'_> {
         let before = self.applier().kustomization.status.sync.as_ref();
         let is_polling =
             matches!(attempt.outcome, Outcome::Waiting(_)) && before == Some(&self.hooks.sync);
-        if is_polling {
+        if is_polling || self.applier().is_untouched {
             return;
         }
         let is_applied = self.rules.policy.self_heals

@@ -43,6 +43,7 @@ mod stuck_owners;
 mod takeovers;
 mod tally;
 mod tenants;
+mod untouched;
 
 /// The binary's allocator. The system's takes an eighth of a history's time.
 #[global_allocator]

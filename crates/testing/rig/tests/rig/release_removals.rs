@@ -16,14 +16,14 @@ const TEMPLATE: &str = "chart/templates/all.yaml";
 const UID: &str = "pvc data -o jsonpath={.metadata.uid}{.metadata.deletionTimestamp}";
 
 /// A fleet, and a repository with a chart that renders the text in its value `objects`.
-struct Fleet {
-    host: Host,
-    hub: Api,
+pub struct Fleet {
+    pub host: Host,
+    pub hub: Api,
     repository: Repository,
 }
 
 impl Fleet {
-    fn or_skip(more: &[(&str, &str)]) -> Option<Self> {
+    pub fn or_skip(more: &[(&str, &str)]) -> Option<Self> {
         helm_or_skip()?;
         let chart = [
             ("chart/Chart.yaml", "{apiVersion: v2, name: chart, version: 1.0.0}"),
@@ -37,7 +37,7 @@ impl Fleet {
     }
 
     #[track_caller]
-    fn install(&self, name: &str, manifest: &str) {
+    pub fn install(&self, name: &str, manifest: &str) {
         self.hub.apply(manifest);
         self.hub.shows(format!("get helmrelease {name} -n kogge-system"), "install succeeded");
     }
@@ -55,7 +55,7 @@ impl Fleet {
 }
 
 /// `more` has further fields of the spec.
-fn release(name: &str, namespace: &str, objects: &str, more: &str) -> String {
+pub fn release(name: &str, namespace: &str, objects: &str, more: &str) -> String {
     format!(
         "---
 apiVersion: helm.toolkit.fluxcd.io/v2

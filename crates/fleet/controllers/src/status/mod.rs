@@ -271,14 +271,12 @@ impl Controller for StatusController {
         if arriving.is_some() && is_early(key, &seen) {
             return Ok(arriving);
         }
-        let plan = decide(&seen);
-        if restless::has_only_new_times(key, &seen, &plan) {
-            let mut pace = locks::lock(&self.pace);
-            if let Some(wait) = pace.postpone(key, seen.targets.len(), Instant::now()) {
-                return Ok(Some(arriving.map_or(wait, |it| it.min(wait))));
-            }
-        }
-        if plan.template.is_some() || plan.binding.is_some() || turn.is_some() {
+        let mut plan = decide(&seen);
+        let postpone = || locks::lock(&self.pace).postpone(key, seen.targets.len(), Instant::now());
+        let postponed = restless::has_only_new_times(key, &seen, &plan).then(postpone).flatten();
+        if postponed.is_some() {
+            plan = Plan::default();
+        } else if plan.template.is_some() || plan.binding.is_some() || turn.is_some() {
             locks::lock(&self.pace).record_write(key, seen.targets.len(), Instant::now());
         }
         let retry =
@@ -287,7 +285,8 @@ impl Controller for StatusController {
         self.follow_autoscalers(key, &seen).await?;
         // Works that stay the same cause no report.
         let is_outdated = seen.targets.iter().any(|it| it.wanted.as_deref() == Some(UNRENDERED));
-        Ok(arriving.or(is_outdated.then_some(RENDER_WAIT)).or(retry))
+        let again = arriving.or(is_outdated.then_some(RENDER_WAIT)).or(retry);
+        Ok(again.into_iter().chain(postponed).min())
     }
 }
 

@@ -28,8 +28,8 @@ const FOR_EACH_CLUSTER: Duration = Duration::from_millis(2);
 #[derive(Default)]
 pub(super) struct Pace {
     written: HashMap<ObjectKey, Instant>,
-    /// The time since which a write without news is postponed.
-    postponed: HashMap<ObjectKey, Instant>,
+    /// The last write of each template. `written` also counts the runs that have postponed one.
+    stored: HashMap<ObjectKey, Instant>,
     /// Templates that changed since `since`.
     changed: HashSet<ObjectKey>,
     /// The number of templates that changed in the second before `since`.
@@ -56,14 +56,14 @@ impl Pace {
         clusters: usize,
         now: Instant,
     ) -> Option<Duration> {
-        let since = *self.postponed.entry(template.clone()).or_insert(now);
+        let since = *self.stored.get(template)?;
         // The run has cost as much as one with a write.
         self.record_run(template, clusters, now);
         (since + restless::INTERVAL).checked_duration_since(now).filter(|it| !it.is_zero())
     }
 
     pub fn record_write(&mut self, template: &ObjectKey, clusters: usize, now: Instant) {
-        self.postponed.remove(template);
+        self.stored.insert(template.clone(), now);
         self.record_run(template, clusters, now);
     }
 
@@ -75,7 +75,7 @@ impl Pace {
 
     pub fn forget(&mut self, template: &ObjectKey) {
         self.written.remove(template);
-        self.postponed.remove(template);
+        self.stored.remove(template);
         self.changed.remove(template);
     }
 

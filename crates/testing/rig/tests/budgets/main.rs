@@ -8,13 +8,16 @@ mod instances;
 mod policies;
 mod workloads;
 
-use std::{alloc::System, sync::Mutex, thread};
+use std::{alloc::System, sync::Mutex, thread, time::Duration};
 
-use kogge_rig::{Cost, Counts};
+use kogge_rig::{Cost, Counts, Rig};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+
+/// The allocator counts for the whole process, so only one rig runs at a time.
+static ALONE: Mutex<()> = Mutex::new(());
 
 const TABLE: &str = include_str!("budgets.txt");
 const COLUMNS: usize = 7;
@@ -66,8 +69,6 @@ fn fits(counts: [u64; COLUMNS], budget: &[u64]) -> bool {
 
 #[track_caller]
 fn check(case: &str, sizes: [usize; 2], play: fn(usize) -> Cost) {
-    // The allocator counts for the whole process.
-    static ALONE: Mutex<()> = Mutex::new(());
     let _alone = kogge_model::locks::lock(&ALONE);
     let mut failures = Vec::new();
     for size in sizes {
@@ -89,4 +90,13 @@ fn loss_and_gain_both_break_a_budget() {
     let with_writes = |writes| std::array::from_fn(|at| if at == 0 { writes } else { budget[at] });
     let verdicts = [90, 100, 110].map(|it| fits(with_writes(it), &budget));
     assert_eq!(verdicts, [false, true, false]);
+}
+
+#[test]
+fn write_without_effect_counts_as_empty() {
+    let _alone = kogge_model::locks::lock(&ALONE);
+    let label = |rig: &mut Rig| rig.stored().label("namespace default", "team=shop");
+    let mut rig = Rig::without_clusters();
+    let [first, second] = [(); 2].map(|()| row(&rig.cost(Duration::from_secs(1), label)));
+    assert_eq!((first[2], second[0], second[2]), (0, 0, 1));
 }

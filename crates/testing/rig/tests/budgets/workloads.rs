@@ -6,7 +6,7 @@ use kogge_agent::link::Report;
 use kogge_model::ObjectKey;
 use kogge_rig::{Cost, Rig, instances::namespace};
 use kogge_testkit::manifests::{deployment, policy};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::check;
 
@@ -77,6 +77,25 @@ fn failover_of_deployments() {
     check("failover", [5, 50], failover);
 }
 
+/// A postponed time arrives within a minute, and bad news at once.
+fn check_news_arrive(rig: &Rig, clusters: &[String], key: &ObjectKey) {
+    let report = |status: Value, seconds| {
+        for name in clusters {
+            rig.cluster(name).merge(key, Some("status"), &json!({"status": status})).unwrap();
+        }
+        rig.pass_seconds(seconds);
+        rig.hub().find(key).unwrap()["status"].take()
+    };
+    let time = json!(rig.now());
+    assert_eq!(report(json!({"refreshTime": time}), 62)["refreshTime"], time);
+    // This write starts another minute.
+    report(json!({"phase": "Running"}), 3);
+    let later = report(json!({"refreshTime": rig.now()}), 3);
+    assert_eq!(later["refreshTime"], time);
+    let failed = report(json!({"conditions": [{"type": "Ready", "status": "False"}]}), 3);
+    assert_eq!(failed["conditions"][0]["status"], "False");
+}
+
 /// The size is the number of clusters. Each changes a time in its copy's status every ten seconds, for a minute.
 #[test]
 fn timestamp_in_a_custom_status() {
@@ -98,7 +117,9 @@ fn timestamp_in_a_custom_status() {
             }
         };
         a_minute(&mut rig);
-        rig.cost_with_rest(Duration::from_mins(1), a_minute)
+        let cost = rig.cost_with_rest(Duration::from_mins(1), a_minute);
+        check_news_arrive(&rig, &names, &key);
+        cost
     });
 }
 

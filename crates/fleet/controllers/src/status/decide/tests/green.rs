@@ -13,7 +13,9 @@ fn on(cluster: &str, status: Value) -> Target {
 #[track_caller]
 fn check_health(mut template: Value, targets: Vec<Target>, want: &str) {
     template["status"] = json!({"observedGeneration": 3});
-    template["status"] = decide(&seen(template.clone(), targets)).template.unwrap();
+    if let Some(status) = decide(&seen(template.clone(), targets)).template {
+        template["status"] = status;
+    }
     let found = health(&template, Timestamp::UNIX_EPOCH);
     assert_eq!(format!("{:?} {}", found.state, found.message).trim(), want);
 }

@@ -295,7 +295,10 @@ fn reported(instance: &Value) -> Option<StageRun> {
 
 /// These instances, and all that they have written. A suspended or held one in a result is left out.
 fn with_results(cache: &Cache, found: Vec<Value>) -> Vec<Value> {
-    with_results_that(cache, found, |it| it["spec"]["suspend"] != true && !programs::is_held(it))
+    with_results_that(cache, found, |it| {
+        // An ApplicationSet, or an Application for another cluster, passes no stage of its writer.
+        Instance::of(it).is_some() && it["spec"]["suspend"] != true && !programs::is_held(it)
+    })
 }
 
 /// The instance of a parent on a cluster, and all that it has written.

@@ -107,3 +107,27 @@ fn tenant_gets_no_more_than_its_namespace() {
     let refusal = argo.hub.as_user("ann").try_apply(own).unwrap_err();
     assert!(refusal.contains("may not create applications.argoproj.io"), "{refusal}");
 }
+
+#[test]
+fn stages_of_a_root_do_not_wait_for_its_sets_and_its_children_on_other_clusters() {
+    let argo = environments();
+    let own = |value| ("apps/own.yaml", config_map("default", "of-root", value));
+    let set = argo.set_of_directories("").replace("apps/*", "sites/*");
+    argo.commit(&[
+        ("apps/set.yaml", set),
+        ("sites/blog/all.yaml", config_map("default", "blog", 1)),
+    ]);
+    argo.shows("blog", "Synced Healthy");
+    argo.hub.apply(
+        "{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {name: shop}, spec: {
+          stages: [{name: all}],
+          resourceSelectors: [{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: root}]}}",
+    );
+    let status = "get clusterstagedrollout shop -o jsonpath={.status.conditions[*].message}";
+    argo.hub.shows(status, "revision 1 is on all stages");
+    argo.commit(&[own(2)]);
+    argo.hub.shows(status, "revision 2 is on all stages");
+    argo.hub.annotate("clusterstagedrollout shop", "kogge.dev/undo-revision=2");
+    argo.hub.shows(status, "the clusters are back on revision 1");
+    assert_eq!(argo.rig.cluster("member1").get("configmap of-root -o jsonpath={.data.value}"), "1");
+}

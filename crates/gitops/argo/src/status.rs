@@ -4,7 +4,7 @@ use kogge_api::{
     Condition,
     argo::{APPLICATION, APPLICATION_SET},
     condition, find_condition,
-    flux::{InventoryEntry, Kustomization, KustomizationStatus, LiveHealth, SyncStatus},
+    flux::{InventoryEntry, Kustomization, KustomizationStatus, LiveHealth, SyncPhase, SyncStatus},
     kind::{GIT_REPOSITORY, KUSTOMIZATION},
     reason,
 };
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::{set::convert::set_name, sources};
 
 /// The type of the condition about a source or a render that fails.
-pub const NOT_COMPARED: &str = "ComparisonError";
+const NOT_COMPARED: &str = "ComparisonError";
 const INVALID: &str = "InvalidSpecError";
 
 /// The reasons of `Ready` with which the objects could not be compared with Git.
@@ -92,7 +92,22 @@ fn health(status: &KustomizationStatus) -> Value {
     else {
         return json!({"status": if status.inventory.is_some() { "Unknown" } else { "Missing" }});
     };
-    with_message(LiveHealth::parse(&live.reason).unwrap_or(LiveHealth::NotReported), &live.message)
+    let health = LiveHealth::parse(&live.reason).unwrap_or(LiveHealth::NotReported);
+    let shown = with_message(health, &live.message);
+    if shown["status"] == "Healthy" { unfinished_install(status).unwrap_or(shown) } else { shown }
+}
+
+/// The live health covers only the objects that exist, and a first sync may not have reached the others.
+fn unfinished_install(status: &KustomizationStatus) -> Option<Value> {
+    let sync = status.sync.as_ref().filter(|_| status.last_applied_revision.is_empty())?;
+    let exists =
+        |id: &String| status.inventory.iter().flat_map(|it| &it.entries).any(|it| it.id == *id);
+    let health = match sync.phase {
+        _ if sync.out_of_sync.iter().all(exists) => return None,
+        Some(SyncPhase::Running) => LiveHealth::Progressing,
+        _ => LiveHealth::ObjectMissing,
+    };
+    Some(with_message(health, "the first sync has not created all objects"))
 }
 
 fn with_message(health: LiveHealth, message: &str) -> Value {

@@ -74,6 +74,15 @@ pub struct Set<'a> {
     pub find: &'a dyn Fn(&Destination) -> Option<String>,
 }
 
+/// Refuses a result with a name that no object may have, as a missing key of a template gives.
+pub fn check_names(objects: Vec<Value>) -> Result<Vec<Value>, Error> {
+    for name in objects.iter().map(object::name) {
+        kogge_model::names::dns_subdomain(name)
+            .map_err(|why| Error::at("spec.template.metadata.name", format!("{name:?} {why}")))?;
+    }
+    Ok(objects)
+}
+
 /// Returns the Applications, and the StagedRollout of a RollingSync.
 pub fn expand(set: &Set<'_>) -> Result<Vec<Value>, Error> {
     let spec = SetSpec::read(set.spec)?;

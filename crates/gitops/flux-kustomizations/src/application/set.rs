@@ -80,7 +80,8 @@ impl KustomizationController {
             });
             let file = format!("{} {name}", APPLICATION_SET.name);
             let rendered = |value| RenderedObject { value, file: file.clone(), line: 0 };
-            let objects = objects.map_err(failure)?.into_iter().map(rendered).collect();
+            let objects = objects.and_then(set::check_names).map_err(failure)?;
+            let objects = objects.into_iter().map(rendered).collect();
             finish_objects(objects, &options).map(Arc::new).map_err(|it| build::failure(&it))
         };
         tokio::task::spawn_blocking(expand).await.map_err(|it| Failure::of_task(&it))?

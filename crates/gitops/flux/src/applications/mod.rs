@@ -11,6 +11,7 @@ mod sources;
 use std::time::Duration;
 
 use kogge_api::{
+    Condition, Kind,
     argo::{APPLICATION, Definition},
     condition,
     flux::{INSTANCE_OF, Instance, Kustomization},
@@ -21,7 +22,7 @@ use kogge_api::{
 use kogge_argo::{convert, sources::PREFIX, status};
 use kogge_client::{Apply, DeleteOptions, Error, Fault};
 use kogge_engine::{
-    cache::{Cache, Changed, Object},
+    cache::{Cache, Changed},
     runner::{Controller, Requeue},
 };
 use kogge_flux_core::context::{Context, Shared};
@@ -47,7 +48,7 @@ const SOON: Duration = Duration::from_secs(1);
 pub struct ApplicationController(pub Shared);
 
 /// Whether the hub has made an object from one of the given kind.
-pub fn is_derived_from(object: &Value, kind: kogge_api::Kind) -> bool {
+pub fn is_derived_from(object: &Value, kind: Kind) -> bool {
     object::annotation(object, DERIVED_FROM) == Some(kind.name)
 }
 
@@ -186,24 +187,45 @@ fn status_of(cache: &Cache, kustomization: &Value) -> Value {
         let ready = waiting.filter(|it| it.kind == condition::READY);
         owner.status.conditions.splice(..0, ready);
     }
-    let ready = owner.status.conditions.iter_mut().find(|it| it.kind == condition::READY);
-    if let Some(ready) = ready.filter(|it| it.reason == reason::ARTIFACT_FAILED) {
-        // Users of Argo CD do not know the sources.
-        ready.message = failed_source(cache, kustomization).unwrap_or(ready.message.clone());
-    }
+    show_failed_source(cache, kustomization, &mut owner);
     let is_observed =
         kustomization["status"]["observedGeneration"] == kustomization["metadata"]["generation"];
     let runs_application = |key: &ObjectKey| cache.get(key).is_some_and(|it| it.mentions(RUNS_ONE));
     status::of(&owner, is_observed, &runs_application)
 }
 
+/// Users of Argo CD do not know the sources, and a run with an old artifact says nothing about Git.
+fn show_failed_source(cache: &Cache, stored: &Value, shown: &mut Kustomization) {
+    let ready = shown.status.conditions.iter_mut().find(|it| it.kind == condition::READY);
+    let ready = ready.filter(|it| it.is_true() || it.reason == reason::ARTIFACT_FAILED);
+    if let Some(ready) = ready
+        && let Some(cause) = failed_source(cache, stored)
+    {
+        *ready = Condition::new(condition::READY, false, reason::ARTIFACT_FAILED, cause);
+    }
+}
+
+/// The objects of `kind` whose status a change of a source may affect: a fault has begun, changed or ended.
+fn shown_with_source(cache: &Cache, change: &Changed, kind: Kind) -> Vec<ObjectKey> {
+    let key = &change.key;
+    let is_source = key.group == GIT_REPOSITORY.group && key.name.starts_with(PREFIX);
+    if !is_source || change.value().and_then(fault_of) == change.previous_value().and_then(fault_of)
+    {
+        return Vec::new();
+    }
+    cache.keys_named(|group, name| (group, name) == (kind.group, kind.name), &key.namespace, "")
+}
+
+fn fault_of(source: &Value) -> Option<&str> {
+    let ready = object::condition(source, condition::READY).filter(|it| it["status"] == "False")?;
+    Some(object::text(ready, "/message"))
+}
+
 /// The message of the first source that is not ready. A chart's repository comes before the chart.
 pub(crate) fn failed_source(cache: &Cache, kustomization: &Value) -> Option<String> {
     sources::keys_of(kustomization).iter().find_map(|key| {
         let source = cache.unmanaged(key)?;
-        let ready =
-            object::condition(&source, condition::READY).filter(|it| it["status"] == "False")?;
-        Some(format!("{key}: {}", object::text(ready, "/message")))
+        Some(format!("{key}: {}", fault_of(&source)?))
     })
 }
 
@@ -276,18 +298,10 @@ impl Controller for ApplicationController {
                 .flat_map(|it| cache.all(it.group, it.name));
             return all.map(|(key, _)| APPLICATION.key(&key.namespace, &key.name)).collect();
         }
-        let is_source = key.group == GIT_REPOSITORY.group && key.name.starts_with(PREFIX);
-        if is_source && change.value().is_some_and(|it| !object::is_ready(it)) {
-            let all = self
-                .0
-                .cache
-                .select(APPLICATION.group, APPLICATION.name, |it, _| it == key.namespace);
-            let waits = |stored: &Object| stored.mentions(status::NOT_COMPARED);
-            return all.into_iter().filter(|(_, it)| waits(it)).map(|(key, _)| key).collect();
+        if !APPLICATION.matches(key) && !KUSTOMIZATION.matches(key) {
+            return shown_with_source(&self.0.cache, change, APPLICATION);
         }
-        if !APPLICATION.matches(key) && !KUSTOMIZATION.matches(key)
-            || !kinds::runs_applications(&self.0.cache)
-        {
+        if !kinds::runs_applications(&self.0.cache) {
             return Vec::new();
         }
         let parent = change.last_value().and_then(|it| object::annotation(it, INSTANCE_OF));

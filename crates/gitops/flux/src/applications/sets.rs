@@ -8,7 +8,6 @@ use kogge_api::{
     flux::{Instance, Kustomization},
     hub_annotations::DERIVED_FROM,
     kind::KUSTOMIZATION,
-    reason,
 };
 use kogge_argo::{
     convert::drop_writer,
@@ -28,7 +27,10 @@ use kogge_owners::kinds;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{ARRIVAL, RETRY, failed_source, is_derived_from, is_younger, orphan, remove, write};
+use super::{
+    ARRIVAL, RETRY, is_derived_from, is_younger, orphan, remove, show_failed_source,
+    shown_with_source, write,
+};
 
 pub struct SetController(pub Shared);
 
@@ -87,17 +89,11 @@ impl SetController {
 
     async fn report(&self, key: &ObjectKey, stored: &Value) -> Result<Requeue, Error> {
         let mut kustomization = Kustomization::deserialize(stored).unwrap_or_default();
-        let mut conditions = kustomization.status.conditions.iter_mut();
-        let unfetched = conditions.find(|it| it.reason == reason::ARTIFACT_FAILED);
-        // A source reports its cause without a change of the Kustomization.
-        let again = unfetched.is_some().then_some(RETRY);
-        if let (Some(condition), Some(cause)) = (unfetched, failed_source(&self.0.cache, stored)) {
-            condition.message = cause;
-        }
+        show_failed_source(&self.0.cache, stored, &mut kustomization);
         if let Some(status) = status::of(&kustomization) {
             self.store(key, &status).await?;
         }
-        Ok(again)
+        Ok(None)
     }
 
     async fn store(&self, key: &ObjectKey, status: &Value) -> Result<(), Error> {
@@ -123,7 +119,10 @@ impl Controller for SetController {
             let all = [APPLICATION_SET, KUSTOMIZATION].map(|it| cache.all(it.group, it.name));
             return all.iter().flatten().filter_map(|(key, _)| set_of(key)).collect();
         }
-        Vec::from_iter(set_of(key))
+        set_of(key)
+            .into_iter()
+            .chain(shown_with_source(&self.0.cache, change, APPLICATION_SET))
+            .collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {

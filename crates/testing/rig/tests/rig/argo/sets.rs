@@ -47,7 +47,7 @@ spec:
     }
 
     #[track_caller]
-    fn set_shows(&self, text: &str) {
+    pub fn set_shows(&self, text: &str) {
         let format = "jsonpath={.status.conditions[0].reason} {.status.conditions[0].message}";
         self.hub.shows(["get", "applicationset", "shop", "-n", "argocd", "-o", format], text);
     }
@@ -273,4 +273,11 @@ fn approval_of_a_step_shows_the_objects_of_a_removed_application() {
     argo.commit(&[("apps/blog/all.yaml", String::new())]);
     let plan = approve("--dry-run");
     assert!(plan.contains("delete configmap/blog"), "{plan}");
+}
+
+#[test]
+fn name_with_a_missing_key_is_refused_with_its_field() {
+    let argo = Argo::with(&[web(1)]);
+    argo.hub.apply(argo.set_of_directories("").replace("{{.path.basename}}", "web-{{.typo}}"));
+    argo.set_shows(r#"spec.template.metadata.name: "web-<no value>""#);
 }

@@ -1,8 +1,11 @@
 //! Hooks under a staged rollout, and waves of Applications.
 
-use kogge_rig::{Rig, instances::freeze};
+use kogge_rig::{
+    Rig,
+    instances::{config_map, freeze},
+};
 
-use super::{App, job, release};
+use super::{App, job, marked, release};
 use crate::{
     argo::{AUTOMATED, Argo},
     going_back::{reports, tags, web},
@@ -86,4 +89,16 @@ fn deleted_application_runs_its_last_hook() {
     argo.hub.delete("application app -n argocd --wait=false");
     argo.rig.cluster("member1").shows("get job after", "after");
     argo.hub.wait_gone("get application app -n argocd");
+}
+
+#[test]
+fn first_sync_is_not_healthy_before_its_last_wave() {
+    let slow = job("migrate", "1", "hook=Sync").replace("10s", "200s");
+    let objects = config_map("default", "a", 1) + &slow + &marked(&web("1"), "sync-wave=1");
+    let argo = Argo::with(&[("app/all.yaml", objects)]);
+    argo.hub.apply(argo.application("app", "app", "member1"));
+    argo.rig.pass_seconds(60);
+    argo.shows("app", "OutOfSync Progressing");
+    argo.rig.pass_seconds(150);
+    argo.shows("app", "Synced Healthy");
 }

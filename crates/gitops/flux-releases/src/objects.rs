@@ -215,7 +215,12 @@ async fn correction(
         subject.to.prepare(&mut manifest, None, &|_| false).await;
         return Ok(Some((manifest, None)));
     };
-    if is_disabled(&live) || is_taken(subject, &live) {
+    if is_disabled(&live) {
+        return Ok(None);
+    }
+    if is_taken(subject, &live) {
+        // The end of the other owner gives it back.
+        subject.to.check_again();
         return Ok(None);
     }
     let mut manifest = preserving(released, &live, ignored, &OWNER);

@@ -129,7 +129,8 @@ pub fn plan(live: &Value, taker: &Taker<'_>) -> Option<Takeover> {
         remaining.push(entry);
     }
     // The keys of a Secret that were applied as `stringData` are stored, and so must be owned, in `data`.
-    if let Some(keys) = own["fieldsV1"].get("f:stringData").filter(|_| taker.reverts_edits) {
+    let is_kustomization = taker.manager == KUSTOMIZATION_MANAGER;
+    if let Some(keys) = own["fieldsV1"].get("f:stringData").filter(|_| is_kustomization) {
         let data = json!({"f:data": keys});
         unite(&mut own["fieldsV1"], &data);
     }

@@ -23,7 +23,11 @@ mod undo;
 pub mod untouched;
 mod writes;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use futures::future::join_all;
 use kogge_api::{Kind, ObjectMeta, flux::Instance};
@@ -60,6 +64,7 @@ const GIVE_UP_AFTER: Duration = Duration::from_mins(2);
 pub struct Destination {
     pub hub: Shared,
     owner: ObjectKey,
+    runs_application: bool,
     pub place: Place,
     pub identity: Identity,
     /// Has the rights of `identity` at the place.
@@ -80,6 +85,8 @@ pub struct Destination {
     /// The namespaces of the owner's objects. They are gathered only while the cluster has paused ones.
     namespaces: BTreeSet<String>,
     loaded: Cache,
+    /// Set by [`Self::check_again`].
+    is_check_partial: Arc<AtomicBool>,
 }
 
 impl Destination {
@@ -134,7 +141,9 @@ impl Destination {
             own,
             nested: hub.tenants.client_for(Cause::new(writer.key())),
             standing,
+            runs_application: owner["spec"]["application"].is_object(),
             loaded: Cache::default(),
+            is_check_partial: Arc::default(),
         }
     }
 

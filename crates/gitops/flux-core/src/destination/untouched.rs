@@ -3,7 +3,11 @@
 //! After a run that has read its objects, the hub keeps their fingerprint. While the agent reports the same
 //! one and the instance has the same inputs, another read would find nothing new.
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, atomic::Ordering},
+    time::Duration,
+};
 
 use kogge_api::flux::{Instance, LiveHealth};
 use kogge_model::{
@@ -87,8 +91,16 @@ impl Destination {
         exists
     }
 
+    /// Keeps this run from counting as a check. Call it if a verdict rests on more than the owner's objects.
+    pub fn check_again(&self) {
+        self.is_check_partial.store(true, Ordering::Relaxed);
+    }
+
     /// Records that these objects, as this run has loaded or written them, need no change.
     pub fn record_check(&self, inputs: Inputs, keys: impl Iterator<Item = ObjectKey>) {
+        if self.is_check_partial.load(Ordering::Relaxed) {
+            return;
+        }
         let loaded = keys.filter(|key| !self.is_on_hub(key)).filter_map(|key| self.value(&key));
         let each = loaded.map(|live| Fingerprint::of(&self.with_plain_names(live)));
         let now = Instant::now();

@@ -44,7 +44,12 @@ impl Destination {
             };
             // As for the agent, a cluster that shows no autoscalers counts as one without any.
             let all = self.own.list(&Resource::pod_autoscalers(), &key.namespace, "").await;
-            has_autoscaler = all.is_ok_and(|it| it.iter().any(scales));
+            let autoscaler = all.unwrap_or_default().into_iter().find(scales);
+            has_autoscaler = autoscaler.is_some();
+            // The deletion of another owner's autoscaler turns the replicas into drift.
+            if autoscaler.is_some_and(|it| self.get(&ObjectKey::of(&it)).is_none()) {
+                self.check_again();
+            }
         }
         self.prepare_with(object, live, has_autoscaler);
     }
@@ -103,7 +108,9 @@ impl Destination {
         };
         let has_fields = entries(live).any(|entry| entry.manager == other_manager);
         let sharer = (has_fields && self.is_shared(live, other_kind)).then_some(other_manager);
-        let taker = Taker { manager: self.manager(), reverts_edits: is_kustomization, sharer };
+        // Argo CD leaves the fields that Git never had.
+        let reverts_edits = is_kustomization && !self.runs_application;
+        let taker = Taker { manager: self.manager(), reverts_edits, sharer };
         takeover::plan(live, &taker)
     }
 

@@ -29,6 +29,7 @@ use kogge_flux_core::{
     rules::ownership::named,
 };
 use kogge_git::RenderedObject;
+use kogge_health::is_custom;
 use kogge_model::{
     ObjectKey,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
@@ -146,9 +147,7 @@ impl Applier<'_> {
         });
         self.check_rights(&items)?;
         if self.is_untouched {
-            let on_cluster = items.extract_if(.., |it| !self.to.is_on_hub(&it.key));
-            done.entries.extend(on_cluster.map(|it| entry(&it.value)));
-            done.has_unread = !done.entries.is_empty();
+            self.skip_reads(&mut items, done).await?;
         }
         self.load(&items).await?;
         self.find_ignored(&mut items).await;
@@ -170,6 +169,18 @@ impl Applier<'_> {
             items.push(item);
         }
         done.unpublished = if is_published { None } else { self.applied_set(&items) };
+        Ok(())
+    }
+
+    /// Takes the objects out of `items` for which the agent vouches.
+    async fn skip_reads(&self, items: &mut Vec<Item>, done: &mut Done) -> Result<(), Refused> {
+        // A child's namespace on the hub gets the labels of the rendered one.
+        self.prepare_children(items).await?;
+        // The agent's rules for a custom resource may be milder than those of `wait`.
+        let is_awaited = |it: &Item| self.kustomization.spec.wait && is_custom(&it.key);
+        let skipped = items.extract_if(.., |it| !self.to.is_on_hub(&it.key) && !is_awaited(it));
+        done.entries.extend(skipped.map(|it| entry(&it.value)));
+        done.has_unread = !done.entries.is_empty();
         Ok(())
     }
 

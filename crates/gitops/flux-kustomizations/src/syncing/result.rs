@@ -128,11 +128,10 @@ impl Run<'_> {
             && attempt.applied.is_some()
             && self.decide() == Next::Rest;
         let found = if is_applied { Ok(Vec::new()) } else { self.differences().await };
-        if let Ok(mut ids) = found {
-            ids.extend(self.extraneous());
-            ids.sort();
-            ids.truncate(MAX_OUT_OF_SYNC);
-            self.hooks.sync.out_of_sync = ids;
-        }
+        let Ok(mut ids) = found else { return self.applier().to.check_again() };
+        ids.extend(self.extraneous());
+        ids.sort();
+        ids.truncate(MAX_OUT_OF_SYNC);
+        self.hooks.sync.out_of_sync = ids;
     }
 }

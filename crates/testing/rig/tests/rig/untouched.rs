@@ -1,11 +1,11 @@
 //! An instance at rest reads none of its objects. That must hide no change.
 
-use std::{thread, time::Duration};
+use std::time::Duration;
 
 use kogge_model::ObjectKey;
 use kogge_rig::instances::{READY, config_map, policy};
-use kogge_testkit::{SOON, manifests::deployment, wait_until};
-use serde_json::json;
+use kogge_testkit::{Api, SOON, manifests::deployment, wait_until};
+use serde_json::{Value, json};
 
 use crate::{
     release_removals::{Fleet, release},
@@ -15,6 +15,23 @@ use crate::{
 /// More than the requests of an idle agent in one interval.
 const OBJECTS: u64 = 80;
 const INTERVAL: u64 = 600;
+
+const RAY_SERVICE: &str = "---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: rayservices.ray.io}
+spec:
+  group: ray.io
+  scope: Namespaced
+  names: {kind: RayService, plural: rayservices}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+---
+{apiVersion: ray.io/v1, kind: RayService, metadata: {name: web, namespace: default}}";
 
 fn settings() -> String {
     (0..OBJECTS).map(|it| config_map("default", &format!("c{it}"), 1)).collect()
@@ -82,32 +99,77 @@ fn instance_that_waits_for_health_notices_its_loss() {
     assert!(!ready.starts_with("ReconciliationSucceeded"), "{ready}");
 }
 
-/// It runs the binary and Helm.
+/// The agent's rule for this kind counts a suspended object as healthy.
+#[test]
+fn instance_that_waits_judges_a_custom_resource_by_its_own_rule() {
+    let shop = Shop::with(&[("app", RAY_SERVICE.to_owned())]);
+    shop.add("app", "wait: true, timeout: 30s");
+    let report = |conditions: Value| {
+        let key = ObjectKey::new("ray.io", "RayService", "default", "web");
+        let status = json!({"status": {"conditions": conditions, "activeServiceStatus": {}}});
+        shop.cluster.merge(&key, Some("status"), &status).unwrap();
+        shop.rig.pass_seconds(INTERVAL + 60);
+        shop.hub.get(["kustomization", "app.member1", "-n", "kogge-system", "-o", READY])
+    };
+    let ready = report(json!([{"type": "Ready", "status": "True"}]));
+    assert!(ready.starts_with("ReconciliationSucceeded"), "{ready}");
+    let ready = report(
+        json!([{"type": "Ready", "status": "False"}, {"type": "Suspended", "status": "True"}]),
+    );
+    assert!(!ready.starts_with("ReconciliationSucceeded"), "{ready}");
+}
+
+/// Installs a release with an interval of one second. It runs the binary and Helm.
+fn with_release(objects: &str, mode: &str) -> Option<Fleet> {
+    let fleet = Fleet::or_skip(&[])?;
+    let manifest = release("app", "default", objects, &format!("driftDetection: {{mode: {mode}}}"));
+    fleet.install("app.member1", &(policy("app", "", "") + &manifest.replace("10m", "1s")));
+    Some(fleet)
+}
+
+/// Sums up the series of a metric that have all `parts`.
+fn metric(api: &Api, parts: &[&str]) -> u64 {
+    let metrics = api.kubectl("get --raw /metrics").ok();
+    let series = metrics.lines().filter(|it| parts.iter().all(|part| it.contains(part)));
+    series.map(|it| it.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+fn pass_three_runs(fleet: &Fleet) {
+    let runs = || metric(&fleet.hub, &["controller_runtime_reconcile_total", "\"release\""]);
+    let before = runs();
+    wait_until(SOON, "the release runs three times", || (runs() >= before + 3).then_some(()));
+}
+
 #[test]
 fn release_that_only_warns_of_drift_still_finds_it() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
-    let objects = config_map("default", "settings", 1);
-    let manifest = release("app", "default", &objects, "driftDetection: {mode: warn}");
-    fleet.install("app.member1", &(policy("app", "", "") + &manifest.replace("10m", "1s")));
+    let Some(fleet) = with_release(&config_map("default", "settings", 1), "warn") else { return };
     let cluster = fleet.host.cluster(0);
-    let reads = || {
-        let metrics = cluster.kubectl("get --raw /metrics").ok();
-        let is_read = |it: &&str| {
-            ["apiserver_request_total", "\"configmaps\"", "\"PATCH\""]
-                .iter()
-                .all(|part| it.contains(part))
-        };
-        let series: String = metrics.lines().filter(is_read).collect();
-        assert!(!series.is_empty(), "{metrics}");
-        series
-    };
-    wait_until(SOON, "three intervals pass without a dry run", || {
-        let before = reads();
-        thread::sleep(Duration::from_secs(3));
-        (reads() == before).then_some(())
+    let dry_runs = || metric(&cluster, &["apiserver_request_total", "configmaps", "PATCH"]);
+    wait_until(SOON, "three runs need no dry run", || {
+        let before = dry_runs();
+        pass_three_runs(&fleet);
+        (before > 0 && dry_runs() == before).then_some(())
     });
     cluster.delete("configmap settings");
     fleet.hub.shows("get events -n kogge-system", "DriftDetected");
+}
+
+#[test]
+fn release_takes_its_replicas_back_from_a_deleted_autoscaler() {
+    let web = deployment("web", 1).replace("shop", "default");
+    let Some(fleet) = with_release(&web, "enabled") else { return };
+    let cluster = fleet.host.cluster(0);
+    cluster.apply(
+        "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: web}, spec: {
+          minReplicas: 3, maxReplicas: 3, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}",
+    );
+    cluster.scale("deployment web", 3);
+    cluster.shows("get deployment web", "3/3");
+    pass_three_runs(&fleet);
+    pass_three_runs(&fleet);
+    assert_eq!(cluster.get("deployment web -o jsonpath={.spec.replicas}"), "3");
+    cluster.delete("hpa web");
+    cluster.shows("get deployment web", "1/1");
 }
 
 #[test]

@@ -111,7 +111,7 @@ impl Comparison<'_> {
         manifest: &Value,
         live: &Value,
     ) -> Result<Value, Error> {
-        let taker = Taker { manager: KUSTOMIZATION_MANAGER, reverts_edits: true, sharer: None };
+        let taker = Taker { manager: KUSTOMIZATION_MANAGER, reverts_edits: false, sharer: None };
         let taken =
             takeover::plan(live, &taker).map_or_else(|| live.clone(), |it| it.applied_to(live));
         let scaler = Scaler::of(&taken, self.has_autoscaler(manifest, live).await);

@@ -137,3 +137,33 @@ stringData: {{url: '{}', username: ci, password: secret}}
         "plain"
     );
 }
+
+#[test]
+fn field_that_git_never_had_stays() {
+    let Some(rig) = Rig::up_or_skip(1) else { return };
+    let argo = Argo::on(rig, &[settings(1)]);
+    argo.hub.apply(argo.application("shop", "shop", "member1"));
+    argo.shows("shop", "Synced Healthy");
+    let cluster = argo.rig.cluster("member1");
+    cluster.kubectl("annotate configmap shop backup=yes").ok();
+    argo.commit(&[settings(2)]);
+    cluster.shows(VALUE, "2");
+    assert_eq!(cluster.get("configmap shop -o jsonpath={.metadata.annotations.backup}"), "yes");
+    argo.shows("shop", "Synced Healthy");
+}
+
+#[test]
+fn repository_that_cannot_be_fetched_any_more_is_shown() {
+    let argo = Argo::with(&[("apps/shop/all.yaml", settings(1).1)]);
+    argo.hub.apply(argo.set_of_directories(""));
+    argo.shows("shop", "Synced Healthy");
+    let away = argo.rig.dir().join("away");
+    std::fs::rename(argo.repository.path(), &away).unwrap();
+    argo.rig.pass_seconds(200);
+    argo.shows("shop", "Unknown Healthy");
+    argo.set_shows("ArtifactFailed");
+    std::fs::rename(&away, argo.repository.path()).unwrap();
+    argo.rig.pass_seconds(200);
+    argo.shows("shop", "Synced Healthy");
+    argo.set_shows("all Applications are generated");
+}

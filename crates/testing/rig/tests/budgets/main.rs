@@ -40,6 +40,15 @@ const TOLERANCES: [Tolerance; COLUMNS] = [
     Tolerance { percent: 15, least: 1_000 },
 ];
 
+/// In a failover, that order also decides whether a workload's status is written before its pod is ready.
+fn tolerances(case: &str) -> [Tolerance; COLUMNS] {
+    let mut all = TOLERANCES;
+    if case == "failover" {
+        all[..2].fill(Tolerance { percent: 12, least: 0 });
+    }
+    all
+}
+
 fn row(cost: &Cost) -> [u64; COLUMNS] {
     let sum = |counts: &Counts| counts.values().sum();
     [
@@ -59,8 +68,8 @@ fn budget(case: &str, size: usize) -> Option<Vec<u64>> {
     Some(found[2..].iter().map(|it| it.parse().unwrap()).collect())
 }
 
-fn fits(counts: [u64; COLUMNS], budget: &[u64]) -> bool {
-    let mut columns = counts.iter().zip(budget).zip(TOLERANCES);
+fn fits(case: &str, counts: [u64; COLUMNS], budget: &[u64]) -> bool {
+    let mut columns = counts.iter().zip(budget).zip(tolerances(case));
     budget.len() == COLUMNS
         && columns.all(|((count, budget), Tolerance { percent, least })| {
             count.abs_diff(*budget) <= least.max(budget * percent / 100)
@@ -77,7 +86,7 @@ fn check(case: &str, sizes: [usize; 2], play: fn(usize) -> Cost) {
         let counts = row(&cost);
         let line = format!("{case:<20}{size:>5}{}", counts.map(|it| format!("{it:>12}")).concat());
         eprintln!("{line}");
-        if !budget(case, size).is_some_and(|it| fits(counts, &it)) {
+        if !budget(case, size).is_some_and(|it| fits(case, counts, &it)) {
             failures.push(format!("{line}\n{cost:?}"));
         }
     }
@@ -88,7 +97,7 @@ fn check(case: &str, sizes: [usize; 2], play: fn(usize) -> Cost) {
 fn loss_and_gain_both_break_a_budget() {
     let budget = [100; COLUMNS];
     let with_writes = |writes| std::array::from_fn(|at| if at == 0 { writes } else { budget[at] });
-    let verdicts = [90, 100, 110].map(|it| fits(with_writes(it), &budget));
+    let verdicts = [90, 100, 110].map(|it| fits("any", with_writes(it), &budget));
     assert_eq!(verdicts, [false, true, false]);
 }
 

@@ -13,9 +13,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
+use kogge_api::policy::{PolicySpec, Preemption, ResourceSelector};
 use kogge_model::object::group_of;
 
+use self::bucket::{Bucket, matches};
+
+mod bucket;
 pub mod system;
 
 /// An object to place. `namespace` is empty for cluster-scoped kinds.
@@ -120,18 +123,6 @@ pub(crate) enum Match {
 
 /// The smallest rank wins.
 type Rank<'a> = (Reverse<i32>, Match, &'a str);
-
-/// A policy, and the index of one of its selectors.
-type Entry = (Arc<Policy>, usize);
-
-/// The selectors for one scope, apiVersion and kind.
-#[derive(Clone, Debug, Default)]
-struct Bucket {
-    by_name: BTreeMap<String, Vec<Entry>>,
-    /// By one of the labels that the selector requires.
-    by_label: BTreeMap<String, BTreeMap<String, Vec<Entry>>>,
-    others: Vec<Entry>,
-}
 
 #[derive(Clone, Debug, Default)]
 pub struct PolicyIndex {
@@ -280,68 +271,8 @@ fn order(policy: &Policy) -> (Reverse<i32>, &str) {
     (Reverse(policy.spec.priority), &policy.name)
 }
 
-fn matches<'a>((policy, at): &'a Entry, template: &Template<'_>) -> Option<(Rank<'a>, &'a Policy)> {
-    let matched_by = selected_by(policy, &policy.spec.resource_selectors[*at], template)?;
-    Some(((Reverse(policy.spec.priority), matched_by, &policy.name), policy))
-}
-
 fn best_of_all<'a>(found: impl Iterator<Item = (Rank<'a>, &'a Policy)>) -> Option<&'a Policy> {
     found.min_by_key(|(rank, _)| *rank).map(|(_, policy)| policy)
-}
-
-impl Bucket {
-    fn is_empty(&self) -> bool {
-        self.by_name.is_empty() && self.by_label.is_empty() && self.others.is_empty()
-    }
-
-    /// Changes each list in which a selector has its place. A list that becomes empty is removed.
-    fn edit(&mut self, selector: &ResourceSelector, change: impl Fn(&mut Vec<Entry>)) {
-        let edit_in = |lists: &mut BTreeMap<String, Vec<Entry>>, key: &String| {
-            let list = lists.entry(key.clone()).or_default();
-            change(list);
-            if list.is_empty() {
-                lists.remove(key);
-            }
-        };
-        if !selector.name.is_empty() {
-            return edit_in(&mut self.by_name, &selector.name);
-        }
-        let Some((key, allowed)) =
-            selector.label_selector.as_ref().and_then(LabelSelector::required)
-        else {
-            return change(&mut self.others);
-        };
-        let values = self.by_label.entry(key.clone()).or_default();
-        for value in allowed {
-            edit_in(values, value);
-        }
-        if values.is_empty() {
-            self.by_label.remove(key);
-        }
-    }
-
-    /// The lists for the template's name and labels.
-    fn lists<'a>(&'a self, template: &Template<'_>) -> impl Iterator<Item = &'a Vec<Entry>> {
-        let by_label =
-            template.labels.iter().filter_map(|(key, value)| self.by_label.get(key)?.get(value));
-        self.by_name.get(template.name).into_iter().chain(by_label)
-    }
-
-    fn best<'a>(&'a self, template: &Template<'_>) -> Option<(Rank<'a>, &'a Policy)> {
-        let first = |list: &'a Vec<Entry>| list.iter().find_map(|it| matches(it, template));
-        // `others` has matches by expression and matches of everything. The former win within one
-        // priority, so the search goes on until the priority falls.
-        let mut best = self.lists(template).filter_map(first).min_by_key(|(rank, _)| *rank);
-        for (rank, policy) in self.others.iter().filter_map(|it| matches(it, template)) {
-            let (priority, ..) = rank;
-            match best {
-                Some(((best_priority, ..), _)) if best_priority < priority => break,
-                Some((best_rank, _)) if best_rank <= rank => {}
-                _ => best = Some((rank, policy)),
-            }
-        }
-        best
-    }
 }
 
 /// The second apiVersion that a selector may name. Both versions of exports and imports are equal.

@@ -64,9 +64,9 @@ pub fn named_by(
     scope: Option<&str>,
     selectors: &[ResourceSelector],
 ) -> BTreeSet<ObjectKey> {
-    let of_one = |it: &ResourceSelector| {
-        let is_kind = |_: &str, kind: &str| it.kind == "*" || it.kind == kind;
-        cache.keys_named(is_kind, scope.unwrap_or(&it.namespace), &it.name)
+    let of_one = |selector: &ResourceSelector| {
+        let is_kind = |_: &str, kind: &str| selector.kind == "*" || selector.kind == kind;
+        cache.keys_named(is_kind, scope.unwrap_or(&selector.namespace), &selector.name)
     };
     selectors.iter().flat_map(of_one).collect()
 }

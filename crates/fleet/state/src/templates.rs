@@ -57,8 +57,9 @@ pub fn all(cache: &Cache) -> Vec<ObjectKey> {
 pub fn in_namespace(cache: &Cache, namespace: &str) -> Vec<ObjectKey> {
     let mut kinds = cache.kinds();
     kinds.retain(|(group, kind)| is_template(cache, &ObjectKey::new(group, kind, "any", "any")));
-    let is_placed =
-        |group: &str, kind: &str| kinds.iter().any(|it| (&*it.0, &*it.1) == (group, kind));
+    let is_placed = |group: &str, kind: &str| {
+        kinds.iter().any(|(its_group, its_kind)| its_group == group && its_kind == kind)
+    };
     let mut keys = cache.keys_named(is_placed, namespace, "");
     keys.retain(|it| is_template(cache, it));
     keys

@@ -23,7 +23,9 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use crate::{clients::Clients, creations::Creations, requests::Requests, restored::Restored};
+use crate::{
+    checks::Checks, clients::Clients, creations::Creations, requests::Requests, restored::Restored,
+};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -188,7 +190,7 @@ pub struct Context {
     pub clients: Clients,
     pub restored: Restored,
     pub removals: Requests,
-    pub checks: crate::destination::untouched::Checks,
+    pub checks: Checks,
     /// For each writer of instances, the objects whose existence decides on their references.
     pub references: Mutex<Links>,
     /// For each instance that is not healthy, the message of its last event about that.

@@ -11,6 +11,7 @@ pub mod applications;
 pub mod artifacts;
 pub mod bootstrap;
 pub mod caveats;
+mod checks;
 mod clients;
 pub mod context;
 mod creations;

@@ -10,7 +10,7 @@ use kogge_apiserver::{ApiServer, User};
 use kogge_client::{Client, forward::ResponseBody};
 use tower::{BoxError, ServiceExt as _, service_fn};
 
-use crate::cost::Counter;
+use crate::counter::Counter;
 
 /// The requests other than GET that have reached a server, as `METHOD PATH`.
 pub type Writes = Arc<Mutex<Vec<String>>>;

@@ -1,34 +1,13 @@
 //! Counts the work that one change causes. Counts need no tuned build, and no idle machine.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::time::Duration;
 
 use kogge_engine::cache::parses;
 use stats_alloc::INSTRUMENTED_SYSTEM;
 
-use crate::Rig;
+use crate::{Rig, counter::Counts};
 
 const WRITING_VERBS: [&str; 4] = ["CREATE", "UPDATE", "PATCH", "DELETE"];
-
-/// The numbers of some events, by their kinds.
-pub type Counts = BTreeMap<String, u64>;
-
-/// Counts in several tasks. All clones share their counts.
-#[derive(Clone, Default)]
-pub struct Counter(Arc<Mutex<Counts>>);
-
-impl Counter {
-    pub fn add(&self, kind: &str, count: u64) {
-        *self.0.lock().unwrap().entry(kind.to_owned()).or_default() += count;
-    }
-
-    pub fn counts(&self) -> Counts {
-        self.0.lock().unwrap().clone()
-    }
-}
 
 /// The work of the hub and of its agents.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +24,7 @@ pub struct Cost {
     pub requests: Counts,
     /// The parses of the hub's cached objects.
     pub parses: u64,
-    /// Those of the whole process, so simulated clusters count too. Zero unless the test binary has
+    /// The allocations of the whole process, with its simulated clusters. Zero unless the test binary has
     /// `stats_alloc::INSTRUMENTED_SYSTEM` as its allocator.
     pub allocations: u64,
 }

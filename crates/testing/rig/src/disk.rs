@@ -10,7 +10,7 @@ use kogge_store::{
     Change, Embedded, Entry, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError, Watch,
 };
 
-use crate::cost::Counter;
+use crate::counter::Counter;
 
 /// One process's view of the hub's store.
 pub struct Disk {

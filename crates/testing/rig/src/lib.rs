@@ -15,6 +15,7 @@ mod api_link;
 mod clock;
 mod clusters;
 mod cost;
+mod counter;
 mod dice;
 mod disk;
 pub mod dns;
@@ -24,7 +25,8 @@ mod repository;
 mod rig;
 mod sockets;
 
-pub use cost::{Cost, Counts};
+pub use cost::Cost;
+pub use counter::Counts;
 pub use dice::Dice;
 pub use repository::Repository;
 pub use rig::Rig;

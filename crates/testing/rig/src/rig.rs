@@ -23,7 +23,7 @@ use crate::{
     agent,
     api_link::{ApiLink, Writes},
     clock, clusters,
-    cost::Counter,
+    counter::Counter,
     hub::{HubHost, Socket},
     sockets,
 };

@@ -3,11 +3,7 @@
 //! After a run that has read its objects, the hub keeps their fingerprint. While the agent reports the same
 //! one and the instance has the same inputs, another read would find nothing new.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, atomic::Ordering},
-    time::Duration,
-};
+use std::{sync::atomic::Ordering, time::Duration};
 
 use kogge_api::flux::{Instance, LiveHealth};
 use kogge_model::{
@@ -23,28 +19,10 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Destination;
-use crate::{leaving::is_leaving, live};
+use crate::{checks::Check, leaving::is_leaving, live};
 
 /// No fingerprint shows that a ServiceAccount has lost its rights, so the objects are read this often.
 const LONGEST_TRUST: Duration = Duration::from_hours(1);
-
-/// The last full check of each instance that has found nothing to do.
-#[derive(Default)]
-pub struct Checks(Mutex<BTreeMap<ObjectKey, Check>>);
-
-struct Check {
-    inputs: String,
-    fingerprint: Fingerprint,
-    time: Instant,
-    /// The last time at which the agent had the objects to repair.
-    published_at: Instant,
-}
-
-impl Checks {
-    pub fn forget(&self, owner: &ObjectKey) {
-        locks::lock(&self.0).remove(owner);
-    }
-}
 
 /// A hash of all that decides on an instance's objects. `content` stands for their manifests.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{Repository, THEIRS, Tool, apply_all, items, text};
 use crate::fleet::{Fleet, wait};
@@ -59,7 +59,7 @@ fn sample(schema: &Value) -> Value {
         _ => match schema["properties"].as_object() {
             Some(fields) if schema["required"].is_null() => {
                 let first = fields.iter().take(1);
-                Map::from_iter(first.map(|(name, it)| (name.clone(), sample(it)))).into()
+                first.map(|(name, it)| (name.clone(), sample(it))).collect()
             }
             Some(_) => required(schema),
             None if schema["additionalProperties"]["type"] == "boolean" => json!({"key": true}),
@@ -70,7 +70,7 @@ fn sample(schema: &Value) -> Value {
 
 fn required(schema: &Value) -> Value {
     let names = schema["required"].as_array().into_iter().flatten().map(text);
-    Map::from_iter(names.map(|it| (it.to_owned(), sample(&schema["properties"][it])))).into()
+    names.map(|it| (it, sample(&schema["properties"][it]))).collect()
 }
 
 /// The path of each field below a schema, with a value that has it. `base` has the other fields.

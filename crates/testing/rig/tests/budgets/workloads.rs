@@ -38,7 +38,9 @@ spec:
 fn bare_fleet(clusters: usize) -> (Rig, Vec<String>) {
     let mut rig = Rig::up(0);
     let names: Vec<String> = (0..clusters).map(|number| format!("c{number}")).collect();
-    names.iter().for_each(|name| rig.add_bare(name));
+    for name in &names {
+        rig.add_bare(name);
+    }
     (rig, names)
 }
 
